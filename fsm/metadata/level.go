@@ -31,6 +31,9 @@ const MembershipLevel int32 = 8
 // transaction nor write its markers.
 const TransactionsLevel int32 = 9
 
+// OperationsLevel adds balancing, decommissioning, and dynamic broker configs other than the replication throttles.
+const OperationsLevel int32 = 10
+
 // NeedsLevel is the lowest finalised metadata level at which a command may be proposed: a node of a lower one could not apply it.
 func NeedsLevel(cmd Command) int32 {
 	need := MinLevel
