@@ -38,6 +38,9 @@ var nextCommands = map[string]string{
 	client.DataLossPossible: "cordwood partition history TOPIC/PARTITION",
 	client.TransactionOpen:  "cordwood txn list",
 	client.TransactionStuck: "cordwood txn list",
+
+	client.LeaderSkew: "cordwood node list",
+	client.DiskSkew:   "cordwood node list",
 }
 
 func viewHealth(h *client.Health) *healthView {
@@ -102,7 +105,8 @@ func newHealthCommand(a *app) *cobra.Command {
 		Long: "Exit with 0 when the cluster is healthy and with 10 when not, and list the reasons. --local checks only whether the\n" +
 			"node on this machine is ready, over HTTP at http.bind of the configuration that serve reads.\n\n" +
 			"The verdict is UNKNOWN, also with exit code 10, if you are not authorized to describe every topic or a node does not respond.\n" +
-			"Possible data loss (data-loss-possible) makes the cluster unhealthy for an hour. An unsafe election then remains as a warning.",
+			"Possible data loss (data-loss-possible) makes the cluster unhealthy for an hour. An unsafe election then remains as a warning.\n" +
+			"Warnings, such as leader-skew and disk-skew, do not change the exit code.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			check := func(ctx context.Context) (*client.Health, error) { return a.clusterHealth(ctx, acceptLoss) }
 			if local {

@@ -103,6 +103,7 @@ func (c *Client) HealthOf(ctx context.Context, v *View, facts []NodeFacts) (*Hea
 	h.add(TopicsHidden, v.hiddenDetails(v.Nodes...)...)
 	h.addTransactions(facts)
 	h.addNodes(facts)
+	h.addSkew(v, facts)
 	return h, nil
 }
 

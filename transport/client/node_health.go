@@ -87,20 +87,3 @@ func Ahead(d time.Duration) string {
 	}
 	return d.Round(100*time.Millisecond).String() + " ahead of"
 }
-
-// Runbook returns the page that says what to do about a reason, as a path in the repository; empty if there is none.
-func Runbook(reason string) string {
-	if reason == DataLossPossible {
-		return "docs/operate/restore.md"
-	}
-	if reason == TransactionOpen || reason == TransactionStuck {
-		return "docs/operate/transaction-stuck.md"
-	}
-	if reason == OffsetsNotDurable {
-		return "docs/operate/transactions.md"
-	}
-	if slices.Contains(nodeReasons, reason) {
-		return "docs/operate/" + reason + ".md"
-	}
-	return ""
-}

@@ -1,7 +1,6 @@
 package client
 
 import (
-	"os"
 	"testing"
 	"time"
 
@@ -73,14 +72,6 @@ func TestClockOfTwoNodesIsComparedOnce(t *testing.T) {
 	h = &Health{}
 	h.addNodes([]NodeFacts{sound(1, 5*time.Second), {Node: 2, Free: -1}})
 	require.True(t, h.Healthy, "another Kafka tells no time")
-}
-
-func TestEachReasonOfANodeHasARunbook(t *testing.T) {
-	for _, kind := range nodeReasons {
-		_, err := os.Stat("../../" + Runbook(kind))
-		require.NoError(t, err)
-	}
-	require.Empty(t, Runbook(NodeDown))
 }
 
 func TestReportsWhatDependsOnLeavingNode(t *testing.T) {

@@ -73,10 +73,8 @@ func TestServesItsPagesAndLoadsNothingFromElsewhere(t *testing.T) {
 func TestServesThePageOfEachReason(t *testing.T) {
 	s := newTest(t, nil)
 	for kind := range advices {
-		page := client.Runbook(kind)
-		if page == "" {
-			continue
-		}
+		page, _, _ := strings.Cut(client.Runbook(kind), "#")
+		require.NotEmpty(t, page, kind)
 		resp, body := get1(t, s, "/"+page, nil)
 		require.Equal(t, http.StatusOK, resp.StatusCode, page)
 		require.Contains(t, body, "# ")

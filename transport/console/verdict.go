@@ -55,9 +55,10 @@ func (p *snapshot) verdict(now *Now) Verdict {
 	}
 	if withoutStatus := p.withoutStatus(); len(withoutStatus) > 0 {
 		v.Reasons = append(v.Reasons, Reason{ID: client.NodeQuiet, Level: levelWarning, Details: []string{},
-			Title: "No status from " + joinAnd(nodeNames(withoutStatus)),
-			Text:  []string{"The node is up, but the request for its disk, clock and replica status timed out."},
-			Steps: []Step{{Text: "Query the node again.", Command: fmt.Sprintf("cordwood node info %d", withoutStatus[0])}},
+			Runbook: client.Runbook(client.NodeQuiet),
+			Title:   "No status from " + joinAnd(nodeNames(withoutStatus)),
+			Text:    []string{"The node is up, but the request for its disk, clock and replica status timed out."},
+			Steps:   []Step{{Text: "Query the node again.", Command: fmt.Sprintf("cordwood node info %d", withoutStatus[0])}},
 		})
 	}
 	for i := range p.health.Warnings {
@@ -201,7 +202,7 @@ func hasSingleISR(p *client.Partition) bool {
 }
 
 func (p *snapshot) singleISRReason() Reason {
-	r := Reason{ID: reasonSingleISR, Level: levelRisk, Details: []string{}}
+	r := Reason{ID: reasonSingleISR, Level: levelRisk, Details: []string{}, Runbook: client.Runbook(client.UnderReplicated)}
 	var holders []int32
 	for i := range p.view.Topics {
 		for j := range p.view.Topics[i].Partitions {
@@ -239,6 +240,8 @@ type advice struct {
 func countTitle(noun, what string) func(int) string {
 	return func(n int) string { return plural(n, noun) + " " + what }
 }
+
+var balanceSteps = []Step{{"Compare the nodes.", "cordwood node list"}}
 
 var advices = map[string]advice{
 	client.NoController: {levelCritical, func(int) string { return "No active controller" },
@@ -284,6 +287,10 @@ var advices = map[string]advice{
 		"At the limit, new connections are refused.", nil},
 	client.ClocksDiffer: {levelWarning, countTitle("node", "with clock skew"),
 		"Records get wrong timestamps, and retention may delete them too early or too late.", nil},
+	client.LeaderSkew: {levelWarning, func(int) string { return "Leaders are unevenly distributed" },
+		"Some nodes serve more than their share of the clients.", balanceSteps},
+	client.DiskSkew: {levelWarning, func(int) string { return "Data is unevenly distributed" },
+		"Some nodes will run out of disk space before the others.", balanceSteps},
 }
 
 func (p *snapshot) reason(h *client.Reason, now *Now) Reason {
@@ -312,7 +319,7 @@ func (p *snapshot) reason(h *client.Reason, now *Now) Reason {
 
 // nodeDownReason covers dead, fenced and draining nodes.
 func (p *snapshot) nodeDownReason(now *Now) Reason {
-	r := Reason{ID: client.NodeDown, Level: levelCritical, Details: []string{}}
+	r := Reason{ID: client.NodeDown, Level: levelCritical, Details: []string{}, Runbook: client.Runbook(client.NodeDown)}
 	var dead, fenced, draining []int32
 	for i := range p.view.Nodes {
 		n := &p.view.Nodes[i]

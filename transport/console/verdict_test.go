@@ -141,6 +141,8 @@ func TestVerdictShowsWarningsThatCanClear(t *testing.T) {
 		client.TransactionOpen:   "1 partition with a transaction open for over a minute",
 		client.OffsetsNotDurable: "Transactions can lose their consumer offsets",
 		client.DataLossPossible:  "Nothing is at risk",
+		client.LeaderSkew:        "Leaders are unevenly distributed",
+		client.DiskSkew:          "Data is unevenly distributed",
 	} {
 		p := three(t, nil, []int32{1, 2, 3})
 		p.health.Warnings = []client.Reason{{Kind: kind, Count: 1, Details: []string{"detail"}}}

@@ -15,6 +15,14 @@ type NodeFacts struct {
 
 	Transactions []LongTransaction `json:"transactions,omitempty"` // in partitions that it leads
 	WeakOffsets  []string          `json:"weakOffsets,omitempty"`  // metadata.WeakSettings of __consumer_offsets, if transactions are in use
+
+	Logs *LogSizes `json:"logs,omitempty"` // absent from earlier releases
+}
+
+// LogSizes summarizes the sizes of a node's replicas, in bytes.
+type LogSizes struct {
+	Total   int64 `json:"total"`
+	Largest int64 `json:"largest"`
 }
 
 // LongTransaction has held a partition's last stable offset for over a minute.

@@ -12,7 +12,11 @@ export async function docs() {
 	}
 	box.append(...blocks(await response.text()));
 	document.title = `${$('h1', box)?.textContent || name} · Cordwood`;
+	document.getElementById(location.hash.slice(1))?.scrollIntoView();
 }
+
+/** @param {string} title of a section. Returns its anchor, as GitHub derives it. */
+const anchor = (title) => title.toLowerCase().replace(/[^\p{L}\p{N} _-]/gu, '').replaceAll(' ', '-');
 
 /** The Markdown that our pages use: titles, paragraphs, lists, tables and code. */
 function blocks(text) {
@@ -26,7 +30,7 @@ function block(text) {
 	const lines = text.trim().split('\n');
 	if (!lines[0]) return null;
 	const [, level, title] = lines[0].match(/^(#+) (.*)/) || [];
-	if (title) return h(`h${level.length}`, {}, inline(title));
+	if (title) return h(`h${level.length}`, { id: anchor(title) }, inline(title));
 	const item = /^(- |\d+\. )/;
 	if (item.test(lines[0])) {
 		const items = text.trim().split(/\n(?=- |\d+\. )/);
@@ -56,7 +60,8 @@ function inline(text) {
 		if (x.startsWith('**')) return h('strong', {}, x.slice(2, -2));
 		const [, name, to] = x.match(/^\[(.+)\]\((.+)\)$/) || [];
 		if (!name) return x;
-		const [, page] = to.match(/^([\w-]+)\.md(#.*)?$/) || [];
-		return page ? h('a', { href: `docs.html?page=${page}` }, inline(name)) : [inline(name), h('span', { class: 'quiet' }, ` (${to.replace(/^(\.\.\/)+/, '')})`)];
+		if (to.startsWith('#')) return h('a', { href: to }, inline(name));
+		const [, page, section = ''] = to.match(/^([\w-]+)\.md(#.*)?$/) || [];
+		return page ? h('a', { href: `docs.html?page=${page}${section}` }, inline(name)) : [inline(name), h('span', { class: 'quiet' }, ` (${to.replace(/^(\.\.\/)+/, '')})`)];
 	});
 }

@@ -22,8 +22,8 @@ export function health() {
 	});
 }
 
-/** @param {string} path such as docs/operate/restore.md; several alerts may share a runbook */
-const runbookPage = (path) => path.replace(/^.*\/|\.md$/g, '');
+/** @param {string} path such as docs/operate/runbooks.md#node-down; several alerts may share a runbook */
+const runbookPage = (path) => path.replace(/^.*\/|\.md(?=#|$)/g, '');
 
 function reason(r) {
 	return h(

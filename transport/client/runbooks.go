@@ -1,0 +1,34 @@
+package client
+
+// runbooks maps each health reason to its page or section in docs/operate.
+var runbooks = map[string]string{
+	NoController:       "runbooks.md#no-controller",
+	NodeDown:           "runbooks.md#node-down",
+	NodeQuiet:          "runbooks.md#node-quiet",
+	Offline:            "runbooks.md#offline-partitions",
+	UnderMinISR:        "runbooks.md#under-min-isr",
+	UnderReplicated:    "runbooks.md#under-replicated",
+	DataLossPossible:   "runbooks.md#possible-data-loss",
+	LeaderSkew:         "runbooks.md#leader-skew",
+	DiskSkew:           "runbooks.md#disk-skew",
+	RecordsMissing:     "restore.md#undetected-rollbacks",
+	TopicsHidden:       "users.md#permissions-for-monitoring",
+	TransactionOpen:    "transaction-stuck.md",
+	TransactionStuck:   "transaction-stuck.md",
+	OffsetsNotDurable:  "transactions.md#durability-of-offsets",
+	DiskFull:           "disk-full.md",
+	DiskLow:            "disk-low.md",
+	ReplicaQuarantined: "replica-quarantined.md",
+	ReplicaDamaged:     "replica-damaged.md",
+	DescriptorsLow:     "descriptors-low.md",
+	ClocksDiffer:       "clocks-differ.md",
+}
+
+// Runbook returns the page that says what to do about a reason, as a path in the repository that may end in #section; empty if there is
+// none.
+func Runbook(reason string) string {
+	if page, ok := runbooks[reason]; ok {
+		return "docs/operate/" + page
+	}
+	return ""
+}

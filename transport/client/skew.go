@@ -1,0 +1,104 @@
+package client
+
+import (
+	"cmp"
+	"fmt"
+	"maps"
+	"slices"
+)
+
+// Reasons to balance a cluster. They are warnings.
+const (
+	LeaderSkew = "leader-skew" // one node leads many more partitions than another
+	DiskSkew   = "disk-skew"   // one node stores many more bytes than another
+)
+
+// A difference between two nodes is skew if it exceeds both a share of the average and an absolute minimum.
+const (
+	skewPercent   = 30
+	minLeaderSkew = 3
+	minDiskSkew   = 1 << 30 // bytes; retention alone makes replicas differ by a segment
+)
+
+// nodeLoad is the number of leaders or bytes on one node.
+type nodeLoad struct {
+	node   int32
+	amount int64
+	unit   int64 // the most that moving one partition takes from the node
+}
+
+// addSkew warns about uneven load. Failures and reassignments cause temporary skew, so it reports none during those.
+func (h *Health) addSkew(v *View, facts []NodeFacts) {
+	if !v.settled() {
+		return
+	}
+	var leaders []nodeLoad
+	bytes := map[string][]nodeLoad{}
+	sameRackOnly := hasUnevenRacks(v.Nodes)
+	for _, f := range facts {
+		n := v.Node(f.Node)
+		if n == nil {
+			continue
+		}
+		if !f.Drained {
+			leaders = append(leaders, nodeLoad{n.ID, int64(n.Leaders), 1})
+		}
+		if f.Logs != nil {
+			peers := ""
+			if sameRackOnly {
+				peers = n.Rack
+			}
+			bytes[peers] = append(bytes[peers], nodeLoad{n.ID, f.Logs.Total, f.Logs.Largest})
+		}
+	}
+	if most, least, skewed := findSkew(leaders, minLeaderSkew); skewed {
+		h.warn(LeaderSkew, fmt.Sprintf("node %d leads %d partitions, node %d leads %d", most.node, most.amount, least.node, least.amount))
+	}
+	var details []string
+	for _, peers := range slices.Sorted(maps.Keys(bytes)) {
+		if most, least, skewed := findSkew(bytes[peers], minDiskSkew); skewed {
+			details = append(details,
+				fmt.Sprintf("node %d stores %s, node %d stores %s", most.node, Bytes(most.amount), least.node, Bytes(least.amount)))
+		}
+	}
+	h.warn(DiskSkew, details...)
+}
+
+// settled reports whether every node is alive, and every partition is led, in sync and not being reassigned.
+func (v *View) settled() bool {
+	if v.Controller < 0 || slices.ContainsFunc(v.Nodes, func(n Node) bool { return !n.MayLead() }) {
+		return false
+	}
+	for i := range v.Topics {
+		for j := range v.Topics[i].Partitions {
+			if p := &v.Topics[i].Partitions[j]; !p.Led() || p.UnderReplicated() || p.Transition == Reassignment {
+				return false
+			}
+		}
+	}
+	return true
+}
+
+// hasUnevenRacks reports whether racks differ in size. Replicas are spread over racks, so the nodes of a smaller one must store more.
+func hasUnevenRacks(nodes []Node) bool {
+	size := map[string]int{}
+	for _, n := range nodes {
+		size[n.Rack]++
+	}
+	return slices.ContainsFunc(nodes, func(n Node) bool { return size[n.Rack] != size[nodes[0].Rack] })
+}
+
+// findSkew returns the nodes with the most and the least load. A difference that one partition can account for is not skew, since no
+// move may reduce it.
+func findSkew(loads []nodeLoad, minimum int64) (most, least nodeLoad, skewed bool) {
+	if len(loads) == 0 {
+		return most, least, false
+	}
+	var sum int64
+	for _, l := range loads {
+		sum += l.amount
+	}
+	byAmount := func(a, b nodeLoad) int { return cmp.Compare(a.amount, b.amount) }
+	most, least = slices.MaxFunc(loads, byAmount), slices.MinFunc(loads, byAmount)
+	return most, least, most.amount-least.amount > max(minimum, most.unit, sum/int64(len(loads))*skewPercent/100)
+}
