@@ -49,7 +49,7 @@ func (l *Log) readFiltered(fetchOffset int64, maxBytes int32, bound int64, minOn
 			}
 			b := record.NewEpochMarker(l.dir.opt.NodeID)
 			record.SetOffset(b, last.LastOffset(), last.LeaderEpoch)
-			return ReadInfo{Spans: []record.Span{memorySpan(b)}, Bytes: int64(len(b)), End: offset}, nil
+			return ReadInfo{Spans: []record.Span{memorySpan(b)}, Bytes: int64(len(b)), End: offset, filtered: true}, nil
 		}
 	}
 }
@@ -59,6 +59,7 @@ func (l *Log) readFiltered(fetchOffset int64, maxBytes int32, bound int64, minOn
 func filterSpan(s record.Span, hideMarkers bool) (info ReadInfo, last record.Header, lastVisible int64, err error) {
 	type byteRange struct{ from, to int64 }
 	var ranges []byteRange
+	info.filtered = true
 	end := s.Off + s.Len
 	w := newWalker(s.Src, s.Off, end)
 	defer w.close()
@@ -89,6 +90,9 @@ func filterSpan(s record.Span, hideMarkers bool) (info ReadInfo, last record.Hea
 			break // the next fetch gets the rest
 		}
 		add(pos, pos+h.Size())
+		if !h.IsControl() {
+			info.records += int64(h.Count)
+		}
 		lastVisible = h.BaseOffset
 		if hideMarkers {
 			info.End = h.EndOffset()

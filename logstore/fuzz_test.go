@@ -43,12 +43,12 @@ func FuzzIndex(f *testing.F) {
 			if got, found := floorEntry(es, e.rel); !found || got != e {
 				t.Fatalf("floor of %d is %v", e.rel, got)
 			}
-			got, found, err := floorEntryFile(bytes.NewReader(b), int64(len(encodeIndex(es))), e.rel)
+			got, found, err := searchIndexFile(bytes.NewReader(b), int64(len(encodeIndex(es))), func(at indexEntry) bool { return at.rel > e.rel })
 			if err != nil || !found || got != e {
 				t.Fatalf("floor of %d by reads is %v, %v", e.rel, got, err)
 			}
 		}
-		if _, _, err := floorEntryFile(bytes.NewReader(b), int64(len(b)), 77); err != nil {
+		if _, _, err := searchIndexFile(bytes.NewReader(b), int64(len(b)), func(at indexEntry) bool { return at.rel > 77 }); err != nil {
 			t.Fatal(err)
 		}
 	})

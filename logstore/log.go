@@ -60,6 +60,10 @@ type ReadInfo struct {
 	End int64
 	// Gap means that the range is a gap batch: see ReadWithoutMarkers.
 	Gap bool
+
+	// filterSpan reads every batch header, so it counts the records for RecordsInRead.
+	filtered bool
+	records  int64
 }
 
 // ProducerInfo describes one producer that the log knows.

@@ -50,15 +50,20 @@ func encodeIndex(entries []indexEntry) []byte {
 
 // floorEntry returns the last entry at or below rel; ok is false if there is none.
 func floorEntry(entries []indexEntry, rel uint32) (e indexEntry, ok bool) {
-	i := sort.Search(len(entries), func(i int) bool { return entries[i].rel > rel })
+	return searchIndex(entries, func(e indexEntry) bool { return e.rel > rel })
+}
+
+// searchIndex returns the last entry that is not above the target; ok is false if there is none.
+func searchIndex(entries []indexEntry, above func(indexEntry) bool) (e indexEntry, ok bool) {
+	i := sort.Search(len(entries), func(i int) bool { return above(entries[i]) })
 	if i == 0 {
 		return indexEntry{}, false
 	}
 	return entries[i-1], true
 }
 
-// floorEntryFile is floorEntry for a file of size bytes; it reads single entries.
-func floorEntryFile(r io.ReaderAt, size int64, rel uint32) (e indexEntry, ok bool, err error) {
+// searchIndexFile is searchIndex for a file of size bytes; it reads single entries.
+func searchIndexFile(r io.ReaderAt, size int64, above func(indexEntry) bool) (e indexEntry, ok bool, err error) {
 	buf := getBuf(indexEntrySize)
 	defer putBuf(buf)
 	n := int(size / indexEntrySize)
@@ -70,7 +75,7 @@ func floorEntryFile(r io.ReaderAt, size int64, rel uint32) (e indexEntry, ok boo
 		if at, err = readIndexEntry(r, i, *buf); err != nil {
 			return true
 		}
-		return at.pos == 0 || at.rel > rel // the tail of zeros counts as above everything
+		return at.pos == 0 || above(at) // the tail of zeros counts as above everything
 	})
 	if err != nil || i == 0 {
 		return indexEntry{}, false, err

@@ -135,10 +135,7 @@ func (l *Log) locate(v *view, i int, r io.ReaderAt, offset int64) (pos int64, er
 		j := sort.Search(n, func(j int) bool { return v.recent[j].base > offset })
 		return v.recent[j-1].pos, nil
 	}
-	from, err := l.floor(v, i, offset)
-	if err != nil {
-		return 0, err
-	}
+	from := l.floor(v, i, func(e indexEntry) bool { return s.base+int64(e.rel) > offset })
 	pos, err = walkTo(r, s.base, from, size, offset)
 	if errors.Is(err, errIndex) || from.pos > 0 && isCorrupt(err) {
 		l.reindex(s, last)
@@ -174,13 +171,12 @@ func walkTo(r io.ReaderAt, base int64, from indexEntry, size, offset int64) (int
 	}
 }
 
-// floor returns the index entry from which to search for offset. The zero entry is the segment's first byte.
-func (l *Log) floor(v *view, i int, offset int64) (indexEntry, error) {
+// floor returns the last index entry of segment i that is not above the target. The zero entry is the segment's first byte.
+func (l *Log) floor(v *view, i int, above func(indexEntry) bool) indexEntry {
 	s := v.segs[i]
-	rel := uint32(min(offset-s.base, int64(^uint32(0))))
 	if i == len(v.segs)-1 {
-		e, _ := floorEntry(v.index, rel)
-		return e, nil
+		e, _ := searchIndex(v.index, above)
+		return e
 	}
 	h, err := l.dir.handles.acquire(s.indexKey())
 	if errors.Is(err, fs.ErrNotExist) {
@@ -188,18 +184,18 @@ func (l *Log) floor(v *view, i int, offset int64) (indexEntry, error) {
 		h, err = l.dir.handles.acquire(s.indexKey())
 	}
 	if err != nil {
-		return indexEntry{}, nil // without an index the search begins at the segment's first byte
+		return indexEntry{} // without an index the search begins at the segment's first byte
 	}
 	defer h.release()
 	size, err := h.f.Size()
 	if err != nil {
-		return indexEntry{}, nil
+		return indexEntry{}
 	}
-	e, ok, err := floorEntryFile(h.f, size, rel)
+	e, ok, err := searchIndexFile(h.f, size, above)
 	if err != nil || !ok {
-		return indexEntry{}, nil
+		return indexEntry{}
 	}
-	return e, nil
+	return e
 }
 
 // indexer builds the two sparse indexes from batches in order.

@@ -67,6 +67,9 @@ func (p *Partition) Append(b *appendRequest, now time.Time) (paused <-chan struc
 		return paused
 	}
 	info, err := p.write(b, epoch)
+	if err == nil && !info.Duplicate && b.marker == nil {
+		p.counters.in.add(int64(len(b.Records)), int64(b.Header.Count))
+	}
 
 	p.mu.Lock()
 	defer p.mu.Unlock()

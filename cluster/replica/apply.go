@@ -3,7 +3,6 @@ package replica
 import (
 	"errors"
 	"fmt"
-	"maps"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -38,10 +37,7 @@ func (m *Manager) Apply(image *metadata.Image, delta metadata.Delta) error {
 
 // resumeTicks calls Partition.resumeTicks for every replica.
 func (m *Manager) resumeTicks() {
-	m.mu.RLock()
-	parts := slices.Collect(maps.Values(m.parts))
-	m.mu.RUnlock()
-	for _, p := range parts {
+	for _, p := range m.unsorted() {
 		p.resumeTicks()
 	}
 }
@@ -252,7 +248,7 @@ func (m *Manager) addPartition(t *metadata.Topic, id record.PartitionID, log *lo
 	p.minAcks.Store(topicMinAcks(t))
 	p.throttle(m.throttled(t))
 	m.mu.Lock()
-	m.parts[id] = p
+	m.parts[id], p.counters = p, m.topics.addReplica(t.Name)
 	m.mu.Unlock()
 	return p
 }
@@ -264,6 +260,7 @@ func (m *Manager) drop(p *Partition) error {
 	m.mu.Lock()
 	if m.parts[p.id] == p {
 		delete(m.parts, p.id)
+		m.topics.removeReplica(p.topic)
 		m.deletedLatency.Add(&measured)
 	}
 	m.mu.Unlock()

@@ -45,6 +45,7 @@ func (c *consumerFetch) Wait(ctx context.Context) partition.FetchResult {
 		c.await(ctx)
 	}
 	c.m.counts.read.Add(c.bytes)
+	c.countByTopic()
 	return partition.FetchResult{Answers: c.results}
 }
 
@@ -163,7 +164,7 @@ func (p *Partition) read(
 		setFetchError(a, err)
 		return 0, true
 	}
-	a.Spans = info.Spans
+	a.Spans, a.Records = info.Spans, p.log.RecordsInRead(q.FetchOffset, info)
 	// A read ends with its segment: waiting would not make this response larger. kafka-go ignores a gap batch that comes after MaxWait.
 	return info.Bytes, info.Gap || info.Bytes > 0 && info.End >= 0 && info.End < bound
 }

@@ -38,6 +38,7 @@ type Manager struct {
 	followers map[int32]*followerSession
 	fetchers  map[int32]*fetcher
 	closed    bool
+	topics    topicTable
 	// deletedLatency keeps the measurements of deleted replicas.
 	deletedLatency partition.AckLatency
 
@@ -118,11 +119,16 @@ func (m *Manager) notHosted(id record.PartitionID) (leader, epoch int32, err err
 
 // all returns the hosted partitions, sorted so that every list has the same order.
 func (m *Manager) all() []*Partition {
-	m.mu.RLock()
-	parts := slices.Collect(maps.Values(m.parts))
-	m.mu.RUnlock()
+	parts := m.unsorted()
 	slices.SortFunc(parts, func(a, b *Partition) int { return metadata.ComparePartitions(a.id, b.id) })
 	return parts
+}
+
+// unsorted returns the hosted partitions in no particular order.
+func (m *Manager) unsorted() []*Partition {
+	m.mu.RLock()
+	defer m.mu.RUnlock()
+	return slices.AppendSeq(make([]*Partition, 0, len(m.parts)), maps.Values(m.parts))
 }
 
 func (m *Manager) followerSession(replica int32) *followerSession {

@@ -11,7 +11,7 @@ import (
 	"cordwood/fsm/partition"
 )
 
-// seriesMax is how many partitions have series of their own. With more partitions only sums are reported.
+// seriesMax is how many partitions, and how many topics, have series of their own. Beyond that only sums are reported.
 const seriesMax = 5000
 
 // counts are the manager's counters.
@@ -52,6 +52,8 @@ type collector struct {
 	raised, wouldBe, completedBy, unmeasured                               *prometheus.Desc
 	compactions, compacted, uncleanable, throttled                         *prometheus.Desc
 	stable, txnProducer, txnAge, txnAgeMax                                 *prometheus.Desc
+	damaged, missing, storageTotal                                         *prometheus.Desc
+	bytesIn, recordsIn, bytesOut, recordsOut, topicSize                    *prometheus.Desc
 }
 
 // Metrics returns the metrics of this package to describe them, not to collect them.
@@ -97,6 +99,14 @@ func newCollector(m *Manager) *collector {
 		uncleanable:    d("uncleanable_replicas", "Replicas of compacted topics on this node whose last pass failed; the log names them."),
 		throttled:      d("throttled_replication_bytes_total", "Bytes of throttled replicas sent (role=leader) and fetched (follower).", "role"),
 		storageOffline: d("storage_state", "State of the log directory: 0 online, 1 full, 2 offline.", "dir"),
+		storageTotal:   d("storage_total_bytes", "Size of the log directory's file system.", "dir"),
+		damaged:        d("replicas_damaged", "Replicas on this node that are corrupt and wait for their repair."),
+		missing:        d("records_missing_partitions", "Partitions that this node leads without committed records that a replica has."),
+		bytesIn:        d("topic_bytes_in_total", "Bytes of record batches that this node appended as leader.", "topic"),
+		recordsIn:      d("topic_records_in_total", "Records that this node appended as leader.", "topic"),
+		bytesOut:       d("topic_bytes_out_total", "Bytes of record batches that this node sent to consumers.", "topic"),
+		recordsOut:     d("topic_records_out_total", "Records that this node sent to consumers. May include control records.", "topic"),
+		topicSize:      d("topic_size_bytes", "Bytes of the topic's replicas on this node.", "topic"),
 	}
 	c.all = all
 	return c
@@ -112,6 +122,12 @@ func (c *collector) Describe(ch chan<- *prometheus.Desc) {
 	}
 }
 
+// setGauge and setCounter report one sample of a scrape.
+type (
+	setGauge   func(d *prometheus.Desc, v float64, labels ...string)
+	setCounter func(d *prometheus.Desc, n int64, label string)
+)
+
 // Collect implements prometheus.Collector.
 func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	gauge := func(d *prometheus.Desc, v float64, labels ...string) {
@@ -120,8 +136,10 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	count := func(d *prometheus.Desc, n int64, label string) {
 		ch <- prometheus.MustNewConstMetric(d, prometheus.CounterValue, float64(n), label)
 	}
-	c.partitions(gauge, count)
-	c.transactions(gauge)
+	parts := c.m.unsorted()
+	c.partitions(parts, gauge, count)
+	c.topics(parts, gauge, count)
+	c.transactions(parts, gauge)
 	c.latency(ch)
 	n := &c.m.counts
 	count(c.truncated, n.truncated.Load(), "false")
@@ -139,10 +157,10 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 }
 
 // partitions reports the hosted replicas: their number by state, and each one unless there are too many.
-func (c *collector) partitions(gauge func(*prometheus.Desc, float64, ...string), count func(*prometheus.Desc, int64, string)) {
-	parts := c.m.all()
+func (c *collector) partitions(parts []*Partition, gauge setGauge, count setCounter) {
 	single := len(parts) <= seriesMax
-	var leading, under, underMin, failed, quarantined int
+	var leading, under, underMin, missing, failed, quarantined int
+	damaged := c.m.unopenedDamaged()
 	raised := make(map[string]int64)
 	for _, p := range parts {
 		p.mu.Lock()
@@ -157,8 +175,14 @@ func (c *collector) partitions(gauge func(*prometheus.Desc, float64, ...string),
 			quarantined++
 		}
 		p.mu.Unlock()
+		if _, corrupt := p.log.Damaged(); corrupt {
+			damaged++
+		}
 		if leads {
 			leading++
+			if len(rec.Missing) > 0 {
+				missing++
+			}
 			if len(rec.ISR) < len(rec.Replicas) {
 				under++
 			}
@@ -174,7 +198,9 @@ func (c *collector) partitions(gauge func(*prometheus.Desc, float64, ...string),
 	gauge(c.leading, float64(leading))
 	gauge(c.under, float64(under))
 	gauge(c.underMin, float64(underMin))
+	gauge(c.missing, float64(missing))
 	gauge(c.offline, float64(failed))
+	gauge(c.damaged, float64(damaged))
 	gauge(c.quarantined, float64(quarantined))
 	if len(raised) <= seriesMax {
 		for topic, n := range raised {
@@ -190,8 +216,8 @@ func (c *collector) partitions(gauge func(*prometheus.Desc, float64, ...string),
 
 // transactions reports the oldest open transaction of each partition led here. The producer id is a value, since a label would create a
 // series per producer.
-func (c *collector) transactions(gauge func(*prometheus.Desc, float64, ...string)) {
-	parts, oldest := c.m.all(), 0.0
+func (c *collector) transactions(parts []*Partition, gauge setGauge) {
+	oldest := 0.0
 	for _, p := range parts {
 		open, ok := p.oldestTxn()
 		if !ok {
@@ -210,11 +236,12 @@ func (c *collector) transactions(gauge func(*prometheus.Desc, float64, ...string
 }
 
 // directories reports the log directory.
-func (c *collector) directories(gauge func(*prometheus.Desc, float64, ...string)) {
+func (c *collector) directories(gauge setGauge) {
 	gauge(c.clockHeld, c.m.opt.Dir.ClockHeld().Seconds())
 	for _, s := range c.m.Dirs() {
 		if s.Free >= 0 {
 			gauge(c.storageFree, float64(s.Free), s.Path)
+			gauge(c.storageTotal, float64(s.Total), s.Path)
 		}
 		state := 0.0
 		switch {
@@ -227,7 +254,7 @@ func (c *collector) directories(gauge func(*prometheus.Desc, float64, ...string)
 	}
 }
 
-func (c *collector) one(p *Partition, rec *metadata.Partition, leads bool, gauge func(*prometheus.Desc, float64, ...string)) {
+func (c *collector) one(p *Partition, rec *metadata.Partition, leads bool, gauge setGauge) {
 	number := strconv.Itoa(int(p.id.Partition))
 	gauge(c.start, float64(p.log.StartOffset()), p.topic, number)
 	gauge(c.hw, float64(p.log.HighWatermark()), p.topic, number)

@@ -72,6 +72,8 @@ type Partition struct {
 	opt   partition.Options
 	slog  *slog.Logger // of the node; see logger
 
+	counters *topicCounters // shared with the topic's other replicas on this node
+
 	minAcks atomic.Int32  // the topic's min.acks
 	version atomic.Uint64 // incremented by notifyReaders, so that a woken fetch reads only the partitions that changed
 

@@ -99,6 +99,18 @@ func (d *periodicTasks) damagedLogOf(id record.PartitionID) *damagedLog {
 	return d.damagedLogs[id]
 }
 
+// unopenedDamaged counts the damaged logs that wait to be opened for repair, and are still assigned to this node.
+func (m *Manager) unopenedDamaged() (n int) {
+	m.periodic.mu.Lock()
+	defer m.periodic.mu.Unlock()
+	for id := range m.periodic.damagedLogs {
+		if rec := m.record(id); rec != nil && rec.IsReplica(m.opt.NodeID) {
+			n++
+		}
+	}
+	return n
+}
+
 func (d *periodicTasks) removeDamaged(id record.PartitionID) {
 	d.mu.Lock()
 	defer d.mu.Unlock()

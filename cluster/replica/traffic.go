@@ -1,9 +1,6 @@
 package replica
 
 import (
-	"maps"
-	"slices"
-
 	"cordwood/fsm/partition"
 	"cordwood/logstore/record"
 )
@@ -28,10 +25,7 @@ type traffic struct {
 // it no lock.
 func (m *Manager) Traffic() Traffic {
 	t := Traffic{Appended: map[record.TopicID]int64{}, In: m.counts.written.Swap(0), Out: m.counts.read.Swap(0)}
-	m.mu.RLock()
-	parts := slices.Collect(maps.Values(m.parts))
-	m.mu.RUnlock()
-	for _, p := range parts {
+	for _, p := range m.unsorted() {
 		p.sample(&t)
 	}
 	return t

@@ -148,7 +148,7 @@ func metricsPage(metrics []broker.Metric) string {
 	for i := range metrics {
 		b.WriteString(metricRow(&metrics[i]))
 	}
-	b.WriteString("\nNext: [alerts for consumer groups](../operate/groups.md#metrics).\n")
+	b.WriteString("\nNext: [alerts and dashboards](../operate/monitoring.md).\n")
 	return b.String()
 }
 

@@ -109,6 +109,7 @@ type FetchPartitionResult struct {
 	Gone             int64                // for followers, likewise
 	Safe             int64                // for followers: below it every replica has compacted its log
 	Spans            []record.Span        // whole batches, possibly over several files; the receiver releases each once
+	Records          int64                // for consumers: the number of records in Spans
 }
 
 // EpochEnd is a leader epoch with the end of its records, exclusive.
