@@ -22,6 +22,8 @@ RELEASED = TestReleasedData|TestPreviousVersion
 # Most tests wait for timers, so more of them run at once than there are cores.
 PARALLEL = -p 4 -parallel 8
 export COMPOSE ?= $(if $(shell command -v docker-compose),docker-compose,docker compose)
+OVERRIDES = $(if $(filter 1,$(DEV)),:configs/docker/compose.dev.yml)$(if $(filter 1,$(MONITORING)),:configs/docker/compose.monitoring.yml)
+PROMETHEUS ?= prometheus
 KAFKA    = integration/kafka/kafka.sh
 BROWSER ?= $(shell command -v chromium chromium-browser google-chrome chrome 2>/dev/null | head -1)
 
@@ -56,12 +58,12 @@ torture: build ## break a real cluster under load and check what its clients saw
 	bin/cordwood torture $(TORTURE)
 
 .PHONY: up
-up: image ## start three nodes in containers and wait until all are healthy (DEV=1 enables dev_mode)
-	@$(if $(filter 1,$(DEV)),COMPOSE_FILE=docker-compose.yml:configs/docker/compose.dev.yml) integration/compose/up.sh
+up: image ## start three nodes in containers and wait until all are healthy (DEV=1 enables dev_mode, MONITORING=1 adds Prometheus and Grafana)
+	@$(if $(OVERRIDES),COMPOSE_FILE=docker-compose.yml$(OVERRIDES)) integration/compose/up.sh
 
 .PHONY: down
 down: ## stop them; their data stays in the volumes
-	$(COMPOSE) down
+	$(COMPOSE) down --remove-orphans
 
 .PHONY: clean
 clean: ## remove what was built
@@ -137,6 +139,10 @@ console-test: build ## drive the console in a browser against three live nodes (
 .PHONY: console-smoke
 console-smoke: build ## the short form of console-test: every page once, without timing assertions
 	integration/console/run.sh smoke
+
+.PHONY: monitoring-test
+monitoring-test: build ## fire every alert with a real fault and run every dashboard query (needs Prometheus; PROMETHEUS=/path/to/it)
+	$(LOOP) -run TestAlertsAndDashboards -prometheus "$(PROMETHEUS)"
 
 .PHONY: screenshots
 screenshots: build ## renew the console's screenshots in docs/img (needs Node and Chromium)

@@ -264,6 +264,31 @@ func TestRestoredNodeThatNobodyNoticedIsReported(t *testing.T) {
 	r := newRestored(t, random(t))
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
+	r.rollBackUnnoticed(t)
+	unwell := func() string { return cordwood(t, r.c, []int{0, 10}, "health", "-o", "json") }
+	eventually(t, 20*time.Second, "health names the records", func() bool { return strings.Contains(unwell(), "committed-records-missing") })
+	require.NotEmpty(t, events(logsSince(t, r.c, r.mark), "CommittedRecordsMissing"))
+
+	// The operator gives up what only this node has.
+	require.NoError(t, r.holder.Stop(30*time.Second))
+	out, err := exec.Command(*binary, "node", "reset", "--yes", "--data", r.holder.DataDir()).CombinedOutput()
+	require.NoError(t, err, string(out))
+	require.NoError(t, r.holder.Start())
+	require.NoError(t, r.holder.WaitReady(ctx))
+	for _, rule := range bothRules {
+		inSync(t, r.c, rule)
+		w := write(t, r.c, rule, "last", 100)
+		require.NoError(t, w.WaitAcked(ctx, 50))
+		require.NoError(t, w.Stop(30*time.Second))
+	}
+	require.NotContains(t, unwell(), "committed-records-missing")
+}
+
+// rollBackUnnoticed lets a node that was rolled back and one that was away elect leaders, and then starts the node that has every record.
+func (r *restored) rollBackUnnoticed(t *testing.T) {
+	t.Helper()
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
 	acked := func() {
 		for _, w := range r.writers {
 			require.NoError(t, w.WaitAcked(ctx, 200))
@@ -293,23 +318,6 @@ func TestRestoredNodeThatNobodyNoticedIsReported(t *testing.T) {
 
 	require.NoError(t, r.holder.Start())
 	require.NoError(t, r.holder.WaitReady(ctx))
-	unwell := func() string { return cordwood(t, r.c, []int{0, 10}, "health", "-o", "json") }
-	eventually(t, 20*time.Second, "health names the records", func() bool { return strings.Contains(unwell(), "committed-records-missing") })
-	require.NotEmpty(t, events(logsSince(t, r.c, r.mark), "CommittedRecordsMissing"))
-
-	// The operator gives up what only this node has.
-	require.NoError(t, r.holder.Stop(30*time.Second))
-	out, err := exec.Command(*binary, "node", "reset", "--yes", "--data", r.holder.DataDir()).CombinedOutput()
-	require.NoError(t, err, string(out))
-	require.NoError(t, r.holder.Start())
-	require.NoError(t, r.holder.WaitReady(ctx))
-	for _, rule := range bothRules {
-		inSync(t, r.c, rule)
-		w := write(t, r.c, rule, "last", 100)
-		require.NoError(t, w.WaitAcked(ctx, 50))
-		require.NoError(t, w.Stop(30*time.Second))
-	}
-	require.NotContains(t, unwell(), "committed-records-missing")
 }
 
 // TestCopyBesideItsOriginalDoesNotStart starts a copy of a node's data directory while the node runs.

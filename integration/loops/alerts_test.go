@@ -1,0 +1,311 @@
+//go:build integration && linux
+
+package loops
+
+import (
+	"crypto/x509/pkix"
+	"flag"
+	"fmt"
+	"net"
+	"os"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sys/unix"
+
+	"cordwood/integration/harness"
+	"cordwood/integration/monitoring"
+	"cordwood/logstore/vfs"
+	"cordwood/transport/certs"
+	"cordwood/transport/certs/certstest"
+)
+
+var prometheusBinary = flag.String("prometheus", "", "the Prometheus server for TestAlertsAndDashboards, which is skipped without one")
+
+const (
+	mainJob   = "cordwood"
+	secondJob = "staging-cordwood"
+	alertWait = 3 * time.Minute
+)
+
+// alertRun is a cluster that a real Prometheus watches.
+type alertRun struct {
+	t          *testing.T
+	c          *harness.Cluster
+	prometheus *monitoring.Prometheus
+	kit        *certstest.Kit
+	client     *kgo.Client
+	fired      map[string]string // summaries by alert name, without the prefix Cordwood
+}
+
+// TestAlertsAndDashboards runs the shipped alert rules and dashboard queries in Prometheus. Faults that do not interfere with each other
+// overlap, to keep it short.
+func TestAlertsAndDashboards(t *testing.T) {
+	if *prometheusBinary == "" {
+		t.Skip("needs -prometheus; run make monitoring-test")
+	}
+	alerts := monitoring.Alerts(t, "../..")
+	r := &alertRun{t: t, prometheus: monitoring.StartPrometheus(t, *prometheusBinary, alerts), fired: map[string]string{}}
+	r.startCluster()
+	r.fires("NoTargets")
+	r.prometheus.Scrape(mainJob, r.c)
+
+	r.healthy()
+	r.hostAndClientFaults()
+	r.nodeFailures()
+	r.lostMajority()
+
+	table := NewTable("alert", "summary")
+	defer table.Print(os.Stdout)
+	for _, a := range alerts {
+		name := strings.TrimPrefix(a.Name, "Cordwood")
+		require.Contains(t, r.fired, name, "no fault in this test fires it")
+		table.Add(name, r.fired[name])
+	}
+}
+
+// fires waits until an alert fires with the given label names and values.
+func (r *alertRun) fires(name string, labels ...string) {
+	r.t.Helper()
+	eventually(r.t, alertWait, fmt.Sprintf("%s fires with %v", name, labels), func() bool {
+		return slices.ContainsFunc(r.prometheus.Active(), func(a monitoring.ActiveAlert) bool {
+			for pair := range slices.Chunk(append([]string{"alertname", "Cordwood" + name}, labels...), 2) {
+				if a.State != "firing" || a.Labels[pair[0]] != pair[1] {
+					return false
+				}
+			}
+			r.fired[name] = a.Annotations["summary"]
+			return true
+		})
+	})
+	require.NotRegexp(r.t, `<|  |\.\.`, r.fired[name], "a template error or a missing label")
+	r.t.Logf("%s: %s", name, r.fired[name])
+}
+
+// clears waits until no alert of the main cluster is pending or firing, except those named.
+func (r *alertRun) clears(except ...string) {
+	r.t.Helper()
+	var left []monitoring.ActiveAlert
+	defer func() { require.Empty(r.t, left) }()
+	eventually(r.t, alertWait, "the alerts clear", func() bool {
+		left = slices.DeleteFunc(r.prometheus.Active(), func(a monitoring.ActiveAlert) bool {
+			return a.Labels["job"] == secondJob || slices.Contains(except, strings.TrimPrefix(a.Labels["alertname"], "Cordwood"))
+		})
+		return len(left) == 0
+	})
+}
+
+func (r *alertRun) renewCertificate(validFor time.Duration) {
+	r.kit.Renew(r.kit.CA, certs.Leaf{Subject: pkix.Name{CommonName: "n1"}, Hosts: []string{"localhost"}, Till: time.Now().Add(validFor)})
+}
+
+func (r *alertRun) newClient(opts ...kgo.Opt) *kgo.Client {
+	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(r.c.Bootstrap()...), kgo.ProducerBatchCompression(kgo.NoCompression()))...)
+	require.NoError(r.t, err)
+	r.t.Cleanup(client.Close)
+	return client
+}
+
+// keepWriting produces to a topic until the returned function is called.
+func (r *alertRun) keepWriting(topic string) (stop func()) {
+	w := write(r.t, r.c, topic, "a", 20)
+	return func() { _ = w.Stop(time.Millisecond) } // writes may have failed
+}
+
+func (r *alertRun) startCluster() {
+	t := r.t
+	r.kit = certstest.New(t)
+	r.renewCertificate(365 * 24 * time.Hour)
+	r.c = start(t, 3, harness.Options{
+		Settings:  "groups: { offsets_retention: 12h }\ntransactions: { timeout_max: 20s }\nstorage: { compaction_interval: 1s }",
+		Listeners: map[string]string{"secure": fmt.Sprintf("tls: { cert_file: %q, key_file: %q }", r.kit.Files.Cert, r.kit.Files.Key)},
+	})
+	r.client = r.newClient()
+	topic(t, r.c, "orders", 6, "commit.durability=disk")
+	assigned(t, r.c, "single", [][]int{{3}})
+	assigned(t, r.c, "backlog", [][]int{{1, 2, 3}})
+	assigned(t, r.c, "ledger", [][]int{{1, 2, 3}})
+	assigned(t, r.c, "synced", [][]int{{2}}, "commit.durability=disk")
+	assigned(t, r.c, "keyed", [][]int{{2}}, "cleanup.policy=compact", "segment.bytes=1048576")
+	require.NoError(t, r.client.ProduceSync(t.Context(), &kgo.Record{Topic: "single", Value: []byte("only copy")},
+		&kgo.Record{Topic: "backlog", Value: []byte("unread"), Timestamp: time.Now().Add(-time.Hour)}).FirstErr())
+}
+
+// healthy checks that no alert fires under load, and that every dashboard query has data.
+func (r *alertRun) healthy() {
+	t := r.t
+	defer r.keepWriting("orders")()
+	defer startApp(t, r.c, "app", kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("orders"), kgo.SessionTimeout(30*time.Second)).stop()
+	r.failRequest()
+	r.clears()
+
+	// Longer than the longest "for", so that an alert that is always pending would fire.
+	const watchFor = 35 * time.Minute / monitoring.Speedup
+	began := time.Now()
+	eventually(t, 2*watchFor, "the end of the healthy period", func() bool {
+		for _, a := range r.prometheus.Active() {
+			require.NotEqual(t, "firing", a.State, "%v", a)
+		}
+		return time.Since(began) > watchFor
+	})
+
+	variables := strings.NewReplacer("$job", mainJob, "$namespace", ".*", "$topic", "orders", "$group", "billing", "$instance", ".*",
+		"$__rate_interval", "1m")
+	queries := monitoring.Queries(t, "../..")
+	for _, q := range queries {
+		samples := r.prometheus.Query(variables.Replace(q.Expr))
+		require.True(t, slices.ContainsFunc(samples, func(s monitoring.Sample) bool { return s.Point[1] != "NaN" }), "no data in %s", q.Source)
+	}
+	t.Logf("no alert fired for %v; all %d dashboard queries return data", watchFor, len(queries))
+}
+
+// failRequest causes a client error, which must appear on the dashboard but raise no alert.
+func (r *alertRun) failRequest() {
+	request(r.t, r.c.Node(1), 9, &kmsg.ProduceRequest{Acks: 1, TimeoutMillis: 1000,
+		Topics: []kmsg.ProduceRequestTopic{{Topic: "unknown", Partitions: []kmsg.ProduceRequestTopicPartition{{}}}}})
+}
+
+// hostAndClientFaults injects faults that leave every node in the cluster.
+func (r *alertRun) hostAndClientFaults() {
+	t, n1, n2, n3 := r.t, r.c.Node(1), r.c.Node(2), r.c.Node(3)
+	cordwood(t, r.c, []int{0}, "group", "delete", "--yes", "billing")
+	cordwood(t, r.c, []int{0}, "node", "drain", "1")
+	r.renewCertificate(24 * time.Hour)
+	require.NoError(t, n3.SetClock(time.Minute))
+	restoreDescriptors := r.exhaustDescriptors(n1)
+
+	require.NoError(t, n2.SetRules(vfs.Rule{Op: vfs.OpSync, Path: "synced-0/*.log", Delay: vfs.Duration(1200 * time.Millisecond)},
+		vfs.Rule{Op: vfs.OpCreate, Path: "*.cleaned", Error: "EMFILE"}))
+	stopWriting := r.keepWriting("synced")
+	for range 8 {
+		large := &kgo.Record{Topic: "keyed", Key: []byte("k"), Value: make([]byte, 400<<10)}
+		require.NoError(t, r.client.ProduceSync(t.Context(), large).FirstErr())
+	}
+
+	for _, group := range []string{"abandoned", "stalled"} {
+		untilAccepted(t, r.c, 7, &kmsg.OffsetCommitRequest{Group: group, Generation: -1,
+			Topics: []kmsg.OffsetCommitRequestTopic{{Topic: "backlog", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{LeaderEpoch: -1}}}}},
+			func(r *kmsg.OffsetCommitResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
+	}
+	neverPolls := r.newClient(kgo.ConsumerGroup("stalled"), kgo.ConsumeTopics("backlog"), kgo.DisableAutoCommit())
+
+	r.fires("CertificateExpiring", "instance", n1.HTTP)
+	r.fires("ClockSkew", "instance", n3.HTTP)
+	r.fires("DescriptorsLow", "instance", n1.HTTP)
+	restoreDescriptors()
+	r.fires("DiskSlow", "instance", n2.HTTP)
+	stopWriting()
+	r.fires("CompactionFailing", "instance", n2.HTTP)
+	r.fires("GroupLagging", "group", "stalled", "topic", "backlog")
+	r.fires("GroupInactive", "group", "abandoned")
+	r.fires("OffsetsExpiring", "group", "abandoned")
+	r.fires("LeaderSkew", "job", mainJob)
+
+	neverPolls.Close()
+	cordwood(t, r.c, []int{0}, "group", "delete", "--yes", "abandoned", "stalled")
+	cordwood(t, r.c, []int{0}, "topic", "delete", "keyed", "--yes")
+	cordwood(t, r.c, []int{0}, "node", "drain", "1", "--cancel")
+	r.renewCertificate(365 * 24 * time.Hour)
+	require.NoError(t, n3.SetClock(0))
+	require.NoError(t, n2.SetRules())
+	r.clears()
+	require.Empty(t, r.prometheus.Query(`{__name__=~"cordwood_topic_.*", topic="keyed"}`), "series of a deleted topic")
+}
+
+// exhaustDescriptors opens connections to a node, and lowers its limit to 5% above what it then uses.
+func (r *alertRun) exhaustDescriptors(n *harness.Node) (restore func()) {
+	const connections = 1000
+	var open []net.Conn
+	for range connections {
+		conn, err := new(net.Dialer).DialContext(r.t.Context(), "tcp", n.External)
+		require.NoError(r.t, err)
+		open = append(open, conn)
+	}
+	eventually(r.t, time.Minute, "the node accepts the connections", func() bool { return openConnections(r.t, n) >= connections })
+	var limit unix.Rlimit
+	require.NoError(r.t, unix.Prlimit(n.Pid(), unix.RLIMIT_NOFILE, nil, &limit))
+	lowered := unix.Rlimit{Cur: uint64(1.05 * metricOf(r.t, n, "process_open_fds")), Max: limit.Max}
+	require.NoError(r.t, unix.Prlimit(n.Pid(), unix.RLIMIT_NOFILE, &lowered, nil))
+	return func() {
+		require.NoError(r.t, unix.Prlimit(n.Pid(), unix.RLIMIT_NOFILE, &limit, nil))
+		for _, conn := range open {
+			_ = conn.Close()
+		}
+	}
+}
+
+// nodeFailures kills node 3, which loses the only replica of a partition, and restarts it with less and less disk space.
+func (r *alertRun) nodeFailures() {
+	t, n := r.t, r.c.Node(3)
+	dir := fmt.Sprintf("{dir=%q}", n.DataDir())
+	total := metricOf(t, n, "cordwood_storage_total_bytes"+dir)
+	config, err := os.ReadFile(n.ConfigFile())
+	require.NoError(t, err)
+	restartWith := func(diskStop float64) {
+		require.NoError(t, n.Stop(time.Minute))
+		text := strings.Replace(string(config), "storage: {", fmt.Sprintf("storage: { disk_stop: %dMiB,", int64(diskStop)>>20), 1)
+		require.NoError(t, os.WriteFile(n.ConfigFile(), []byte(text), 0o644))
+		require.NoError(t, n.Start())
+		require.NoError(t, n.WaitReady(t.Context()))
+	}
+
+	assigned(t, r.c, "strict", [][]int{{1, 2, 3}}, "min.insync.replicas=3")
+	stopWriting := r.keepWriting("strict")
+	require.NoError(t, n.Kill())
+	r.fires("NodeDown", "instance", n.HTTP)
+	r.fires("NodeFenced", "broker", "3")
+	for _, name := range []string{"PartitionsOffline", "UnderMinISR", "UnderReplicated", "ProduceErrors"} {
+		r.fires(name, "job", mainJob)
+	}
+	stopWriting()
+
+	require.NoError(t, os.RemoveAll(n.DataDir()+"/single-0"))
+	restartWith(total)
+	r.fires("DiskFull", "instance", n.HTTP)
+	r.fires("DataLossPossible", "job", mainJob)
+	restartWith(max(0, metricOf(t, n, "cordwood_storage_free_bytes"+dir)-total/40))
+	r.fires("DiskLow", "instance", n.HTTP)
+	restartWith(1 << 30)
+	r.fires("NodeRestarting", "instance", n.HTTP)
+	r.clears("DataLossPossible", "NodeRestarting")
+}
+
+// lostMajority kills two nodes, so that the third can neither end a transaction nor repair a replica. Meanwhile a second cluster, which has
+// a controller, suffers an undetected rollback.
+func (r *alertRun) lostMajority() {
+	t, n := r.t, r.c.Node(1)
+	for _, name := range []string{"ledger", "backlog"} {
+		waitPartitions(t, n, name, time.Minute, "node 1 leads", func(v partitionView) bool { return v.leader == n.ID })
+	}
+	producer := r.newClient(kgo.TransactionalID("stuck"), kgo.TransactionTimeout(20*time.Second))
+	require.NoError(t, producer.BeginTransaction())
+	require.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "ledger", Value: []byte("open")}).FirstErr())
+	require.NoError(t, r.c.Kill(r.c.Nodes[1:]...))
+
+	require.NoError(t, n.SetRules(vfs.Rule{Op: vfs.OpRead, Path: "backlog-0/*.log", Error: "EIO"}))
+	eventually(t, time.Minute, "a fetch hits the read error", func() bool {
+		resp := request(t, n, 11, &kmsg.FetchRequest{ReplicaID: -1, MaxBytes: 1, SessionEpoch: -1, Topics: []kmsg.FetchRequestTopic{
+			{Topic: "backlog", Partitions: []kmsg.FetchRequestTopicPartition{{CurrentLeaderEpoch: -1, PartitionMaxBytes: 1}}},
+		}})
+		return resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode != 0
+	})
+	require.NoError(t, n.SetRules())
+
+	second := newRestored(t, random(t))
+	r.prometheus.Scrape(secondJob, second.c)
+	second.rollBackUnnoticed(t)
+	r.fires("CommittedRecordsMissing", "job", secondJob)
+	r.fires("ReplicaQuarantined", "instance", second.holder.HTTP)
+	r.fires("NoController", "job", mainJob)
+	require.NoError(t, second.c.Close())
+
+	r.fires("ReplicaDamaged", "instance", n.HTTP)
+	r.fires("TransactionStuck", "job", mainJob)
+	require.NoError(t, r.c.Start())
+	r.clears("DataLossPossible", "NodeRestarting")
+}

@@ -1,0 +1,116 @@
+package integration
+
+import (
+	"go/ast"
+	"go/parser"
+	"go/token"
+	"os"
+	"path/filepath"
+	"regexp"
+	"slices"
+	"strconv"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"cordwood/integration/monitoring"
+	"cordwood/transport/client"
+)
+
+var (
+	metricRow    = regexp.MustCompile("(?m)^\\| `(\\w+)` \\| (\\w+) \\|([^|]*)\\|")
+	promString   = regexp.MustCompile(`"[^"]*"`)
+	promMetric   = regexp.MustCompile(`\b(?:(?:cordwood|kafka|process|go)_\w+|up\b)`)
+	promLabels   = regexp.MustCompile(`\{([^}]*)\}|\b(?:by|on|ignoring|without) \(([^)]*)\)`)
+	templateName = regexp.MustCompile(`\$labels\.(\w+)|\{\{(\w+)\}\}`)
+	word         = regexp.MustCompile(`\w+`)
+)
+
+// exportedMetrics returns the labels of every series name. cmd/cordwood tests that the reference page matches the code.
+func exportedMetrics(t *testing.T) map[string][]string {
+	page, err := os.ReadFile("../docs/reference/metrics.md")
+	require.NoError(t, err)
+	metrics := map[string][]string{
+		"up": nil, "process_cpu_seconds_total": nil, "process_resident_memory_bytes": nil, "process_start_time_seconds": nil,
+		"process_open_fds": nil, "process_max_fds": nil,
+	}
+	for _, row := range metricRow.FindAllStringSubmatch(string(page), -1) {
+		name, labels := row[1], word.FindAllString(row[3], -1)
+		if row[2] != "histogram" {
+			metrics[name] = labels
+			continue
+		}
+		metrics[name+"_sum"], metrics[name+"_count"], metrics[name+"_bucket"] = labels, labels, append(slices.Clone(labels), "le")
+	}
+	return metrics
+}
+
+// A query for a metric or label that does not exist is valid, and silently returns nothing.
+func TestAlertsAndDashboardsNameOnlyMetricsThatExist(t *testing.T) {
+	metrics, queries := exportedMetrics(t), monitoring.Queries(t, "..")
+	for _, a := range monitoring.Alerts(t, "..") {
+		queries = append(queries, monitoring.Query{Source: a.Name, Expr: a.Expr, Legend: a.Annotations["summary"]})
+	}
+	for _, q := range queries {
+		expr, known := promString.ReplaceAllString(q.Expr, ""), []string{"job", "namespace", "instance"}
+		names := promMetric.FindAllString(expr, -1)
+		require.NotEmpty(t, names, q.Source)
+		for _, name := range names {
+			labels, ok := metrics[name]
+			require.True(t, ok, "%s: there is no metric %s", q.Source, name)
+			known = append(known, labels...)
+		}
+		for _, m := range append(promLabels.FindAllStringSubmatch(expr, -1), templateName.FindAllStringSubmatch(q.Legend, -1)...) {
+			for _, label := range word.FindAllString(m[1]+m[2], -1) {
+				require.Contains(t, known, label, "labels of %s", q.Source)
+			}
+		}
+	}
+}
+
+// requireSection checks a path in the repository that may end in #section.
+func requireSection(t *testing.T, link, source string) {
+	t.Helper()
+	page, anchor, _ := strings.Cut(link, "#")
+	require.FileExists(t, filepath.Join("..", page), "the runbook of %s", source)
+	if anchor != "" {
+		require.Contains(t, anchors(t, filepath.Join("..", page)), anchor, "the runbook of %s", source)
+	}
+}
+
+func TestEveryAlertIsDocumentedAndHasARunbook(t *testing.T) {
+	manual, err := os.ReadFile("../docs/operate/monitoring.md")
+	require.NoError(t, err)
+	link := regexp.MustCompile(`^http://localhost:8081/docs\.html\?page=([\w-]+)(#.+)?$`)
+	for _, a := range monitoring.Alerts(t, "..") {
+		m := link.FindStringSubmatch(a.Annotations["runbook_url"])
+		require.NotNil(t, m, "runbook_url of %s", a.Name)
+		requireSection(t, "docs/operate/"+m[1]+".md"+m[2], a.Name)
+		require.NotEmpty(t, a.Annotations["summary"], a.Name)
+		row := "| [" + strings.TrimPrefix(a.Name, "Cordwood") + "](" + m[1] + ".md" + m[2] + ") | " + a.Labels["severity"] + " | " + a.For
+		require.True(t, strings.Contains(string(manual), row), "docs/operate/monitoring.md lacks the row %s", row)
+	}
+}
+
+// The reasons are read from the source, so that a new one cannot be forgotten.
+func TestEveryHealthReasonHasARunbook(t *testing.T) {
+	found := 0
+	for _, name := range []string{"health.go", "node_health.go", "skew.go"} {
+		file, err := parser.ParseFile(token.NewFileSet(), "../transport/client/"+name, nil, parser.ParseComments)
+		require.NoError(t, err)
+		for _, decl := range file.Decls {
+			block, ok := decl.(*ast.GenDecl)
+			if !ok || block.Tok != token.CONST || !strings.HasPrefix(block.Doc.Text(), "Reasons ") {
+				continue
+			}
+			for _, spec := range block.Specs {
+				reason, err := strconv.Unquote(spec.(*ast.ValueSpec).Values[0].(*ast.BasicLit).Value)
+				require.NoError(t, err)
+				requireSection(t, client.Runbook(reason), reason)
+				found++
+			}
+		}
+	}
+	require.GreaterOrEqual(t, found, 20)
+}
