@@ -48,7 +48,7 @@ func (b *Broker) open(ctx context.Context) error {
 	}
 	b.pool = rpc.NewPool(rpc.PoolOptions{
 		Options: rpc.Options{ClientID: fmt.Sprintf("node-%d", b.cfg.Node.ID), Secret: b.secret, TLS: b.nodes, Timeout: requestTimeout},
-		Address: b.address,
+		Address: b.address, ClusterID: func() string { return b.controller.Image().ClusterID() },
 	})
 	b.up = &upstream{
 		node: b.cfg.Node.ID, controller: controllerAdapter{b.controller}, metadata: b.controller, pool: b.pool, forwardSlots: newForwardSlots(),
@@ -316,7 +316,7 @@ func (b *Broker) dialer() func(context.Context, int32) (replica.Conn, error) {
 			return nil, err
 		}
 		opt := rpc.Options{ClientID: fmt.Sprintf("fetcher-%d", b.cfg.Node.ID), Secret: b.secret, TLS: b.nodes, Timeout: requestTimeout}
-		conn, err := rpc.Dial(ctx, addr, opt)
+		conn, err := rpc.DialNode(ctx, addr, b.controller.Image().ClusterID(), node, opt)
 		if err != nil {
 			return nil, err
 		}

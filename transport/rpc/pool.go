@@ -24,6 +24,8 @@ type PoolOptions struct {
 	// Address returns the present address of a node. A host name in it is resolved at every dial.
 	Address func(node int32) (string, error)
 	Now     func() time.Time // nil: time.Now
+	// ClusterID returns the id of the nodes' cluster, for DialNode. nil: peers are not verified.
+	ClusterID func() string
 }
 
 // Pool keeps connections to nodes, one for each purpose, and dials again when one has failed. It is safe for concurrent
@@ -85,7 +87,7 @@ func (p *Pool) Get(ctx context.Context, node int32, purpose string) (*Conn, erro
 	if err := s.checkBackoff(p.opt.Now(), addr); err != nil {
 		return nil, fmt.Errorf("node %d at %s: %w", node, addr, err)
 	}
-	c, err := Dial(ctx, addr, p.opt.Options)
+	c, err := p.dial(ctx, node, addr)
 	if err != nil {
 		s.failed(p.opt.Now(), addr, err)
 		return nil, fmt.Errorf("node %d at %s: %w", node, addr, err)
@@ -95,6 +97,13 @@ func (p *Pool) Get(ctx context.Context, node int32, purpose string) (*Conn, erro
 		return nil, ErrClosed
 	}
 	return c, nil
+}
+
+func (p *Pool) dial(ctx context.Context, node int32, addr string) (*Conn, error) {
+	if p.opt.ClusterID == nil {
+		return Dial(ctx, addr, p.opt.Options)
+	}
+	return DialNode(ctx, addr, p.opt.ClusterID(), node, p.opt.Options)
 }
 
 func (p *Pool) slot(key slotKey) (*slot, error) {
