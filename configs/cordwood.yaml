@@ -139,10 +139,10 @@ gossip:
   # gossip is not encrypted.
   secret_file: ""
 
-# HTTP server for the console, health checks and metrics. /livez and /readyz need no authentication. Unless access.mode is off, other
+# HTTP server for the console, health checks and metrics. Health checks need no authentication. Unless access.mode is off, other
 # routes take the same user names and passwords as the Kafka listeners; /metrics requires Describe on the cluster, /debug/pprof Alter.
 http:
-  # Address of the console, /livez, /readyz and /metrics.
+  # Address of the console, /livez, /readyz, /syncz and /metrics.
   bind: 127.0.0.1:8080
   # Address at which browsers reach the console, host:port. Other nodes' consoles link to it. Empty: http.bind, with the host of a
   # client listener if that is a wildcard.

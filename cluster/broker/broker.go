@@ -98,6 +98,7 @@ type Broker struct {
 	registered     atomic.Bool            // the logs are open: set once, after registration and replay
 	startupBlocker atomic.Pointer[string] // why a data directory check blocks startup; nil or empty if none does
 	opened         atomic.Bool            // client listeners accept connections: set once, after registered
+	caughtUp       atomic.Bool            // the checks of /syncz have passed: set once
 	fatal          chan error             // holds the first fatal error
 	loops          sync.WaitGroup
 }

@@ -23,7 +23,7 @@ const httpAuthTimeout = 5 * time.Second
 func (b *Broker) openHTTP() error {
 	opt := admin.Options{
 		Bind: b.cfg.HTTP.Bind, Pprof: b.cfg.HTTP.Pprof, Metrics: b.registry, Ready: b.readiness, Admit: b.authorizeHTTP, Pages: b.console,
-		Logger: b.log.With("component", "http"),
+		Synced: b.syncChecks, Logger: b.log.With("component", "http"),
 	}
 	if b.cfg.HTTP.TLS.On() {
 		store, err := b.certificates("http", b.cfg.HTTP.TLS)

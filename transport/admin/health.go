@@ -15,7 +15,7 @@ type Check struct {
 	Detail  string `json:"detail,omitempty"` // why it fails, or what it waits for
 }
 
-// Readiness is the body of /readyz.
+// Readiness is the body of /readyz and /syncz.
 type Readiness struct {
 	APIVersion string  `json:"apiVersion"`
 	Ready      bool    `json:"ready"`
@@ -30,12 +30,20 @@ func (s *Server) livez(w http.ResponseWriter, _ *http.Request) {
 	}{"v1", true})
 }
 
-func (s *Server) readyz(w http.ResponseWriter, r *http.Request) {
+func (s *Server) readyz(w http.ResponseWriter, r *http.Request) { serveChecks(w, r, s.opt.Ready) }
+
+// syncz is the readiness probe for rolling restarts.
+func (s *Server) syncz(w http.ResponseWriter, r *http.Request) {
+	serveChecks(w, r, s.opt.Ready, s.opt.Synced)
+}
+
+// serveChecks responds with 503 if a check fails that is not a warning.
+func serveChecks(w http.ResponseWriter, r *http.Request, groups ...func(context.Context) []Check) {
 	ctx, cancel := context.WithTimeout(r.Context(), checkTimeout)
 	defer cancel()
-	body := Readiness{APIVersion: "v1", Ready: true, Checks: s.opt.Ready(ctx)}
-	if body.Checks == nil {
-		body.Checks = []Check{}
+	body := Readiness{APIVersion: "v1", Ready: true, Checks: []Check{}}
+	for _, run := range groups {
+		body.Checks = append(body.Checks, run(ctx)...)
 	}
 	for _, c := range body.Checks {
 		if !c.OK && !c.Warning {

@@ -36,7 +36,9 @@ type Options struct {
 	Pprof   bool   // serve /debug/pprof as well
 	Metrics prometheus.Gatherer
 	// Ready runs the readiness checks. It is called concurrently, must honor ctx, and may report other nodes' state only as warnings.
-	Ready  func(ctx context.Context) []Check
+	Ready func(ctx context.Context) []Check
+	// Synced runs the checks that /syncz adds to those of Ready. nil: there is no such route.
+	Synced func(ctx context.Context) []Check
 	Logger *slog.Logger
 	// TLS is nil for plaintext. Its GetConfigForClient may return newer certificates at any time.
 	TLS *tls.Config
@@ -128,6 +130,9 @@ func (s *Server) routes() http.Handler {
 	mux.HandleFunc("GET /livez", s.livez)
 	mux.HandleFunc("GET /readyz", s.readyz)
 	mux.HandleFunc("GET /healthz", s.readyz)
+	if s.opt.Synced != nil {
+		mux.HandleFunc("GET /syncz", s.syncz)
+	}
 	mux.Handle("GET /metrics", s.authorized(false, promhttp.HandlerFor(s.opt.Metrics, promhttp.HandlerOpts{
 		ErrorLog:            slog.NewLogLogger(s.opt.Logger.Handler(), slog.LevelWarn),
 		ErrorHandling:       promhttp.ContinueOnError,

@@ -81,6 +81,27 @@ func TestReadyzFailsOnAnyCheckExceptWarnings(t *testing.T) {
 	}
 }
 
+func TestSynczAddsItsChecksToThoseOfReadyz(t *testing.T) {
+	for _, c := range []struct {
+		ready, synced bool
+		readyz, syncz int
+	}{{true, true, 200, 200}, {true, false, 200, 503}, {false, true, 503, 503}} {
+		base := start(t, Options{
+			Ready:  func(context.Context) []Check { return []Check{{Name: "unfenced", OK: c.ready}} },
+			Synced: func(context.Context) []Check { return []Check{{Name: "replicas", OK: c.synced}} },
+			Admit:  func(*http.Request, bool) int { return http.StatusUnauthorized },
+		})
+		want := fmt.Sprintf(`{"apiVersion":"v1","ready":%t,"checks":[{"name":"unfenced","ok":%t},{"name":"replicas","ok":%t}]}`,
+			c.syncz == 200, c.ready, c.synced)
+		if status, body := get(t, base+"/syncz"); status != c.syncz || strings.TrimSpace(body) != want {
+			t.Errorf("%+v: /syncz: %d %s", c, status, body)
+		}
+		if status, _ := get(t, base+"/readyz"); status != c.readyz {
+			t.Errorf("%+v: /readyz: %d", c, status)
+		}
+	}
+}
+
 func TestSlowChecksTimeOutAndLivezDoesNotWait(t *testing.T) {
 	deadline := make(chan bool, 1)
 	base := start(t, Options{Ready: func(ctx context.Context) []Check {

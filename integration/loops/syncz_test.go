@@ -1,0 +1,54 @@
+//go:build integration
+
+package loops
+
+import (
+	"context"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/fsm/metadata"
+	"cordwood/integration/harness"
+)
+
+// TestSynczWaitsOnceForReplicas restarts a node that a throttle keeps from catching up.
+func TestSynczWaitsOnceForReplicas(t *testing.T) {
+	c := start(t, 3, harness.Options{Settings: "replication: { lag_time_max: 2s, fetch_max_bytes: 1MiB }"})
+	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+	defer cancel()
+	n := c.Node(3)
+	syncz := func() error { _, err := n.Get(ctx, "/syncz"); return err }
+	inISR := func() bool { return len(describe(t, c, "behind")[0].ISR) == 3 }
+	assigned(t, c, "behind", [][]int{{1, 2, 3}})
+	adminClient := connect(t, c)
+	defer adminClient.Close()
+	tool := reassignTool{t, ctx, adminClient.Client}
+	tool.topic("behind", kmsg.IncrementalAlterConfigOpSet, map[string]string{metadata.SettingFollowerThrottled: "0:3"})
+	tool.node(3, kmsg.IncrementalAlterConfigOpSet, map[string]string{metadata.SettingFollowerRate: "1024"})
+
+	require.NoError(t, n.Stop(30*time.Second))
+	fill(t, c, "behind", 8<<20)
+	require.NoError(t, n.Start())
+	require.NoError(t, n.WaitReady(ctx), "/readyz does not wait for replicas")
+	require.ErrorContains(t, syncz(), "replicas that are not in sync or not certified: 1")
+	require.False(t, inISR())
+
+	restarted := connect(t, c) // the first client's connections to the node are closed
+	defer restarted.Close()
+	tool.client = restarted.Client
+	tool.node(3, kmsg.IncrementalAlterConfigOpDelete, map[string]string{metadata.SettingFollowerRate: ""})
+	eventually(t, time.Minute, "/syncz returns 200", func() bool { return syncz() == nil })
+	inSync(t, c, "behind")
+
+	require.NoError(t, restarted.DelayNode(ctx, 3, 10*time.Second))
+	fill(t, c, "behind", 100<<10)
+	fill(t, c, "behind", 100<<10) // the first may have overtaken the delay
+	eventually(t, time.Minute, "node 3 has left the ISR in its own metadata", func() bool {
+		all, err := fetchView(ctx, n, "behind")
+		return err == nil && len(all) == 1 && len(all[0].isr) == 2
+	})
+	require.NoError(t, syncz(), "later lag does not take the node out of service")
+}
