@@ -1,0 +1,30 @@
+{{- if .Values.networkPolicy.enabled }}
+apiVersion: networking.k8s.io/v1
+kind: NetworkPolicy
+metadata:
+  name: {{ include "cordwood.name" . }}
+  namespace: {{ .Release.Namespace | quote }}
+  labels:
+    {{- include "cordwood.labels" . | nindent 4 }}
+spec:
+  podSelector:
+    matchLabels:
+      {{- include "cordwood.selector" . | nindent 6 }}
+  policyTypes: [Ingress]
+  ingress:
+    - from:
+        - podSelector:
+            matchLabels:
+              {{- include "cordwood.selector" . | nindent 14 }}
+    - ports:
+        - port: 9092
+        - port: 8080
+      {{- with .Values.networkPolicy.clients }}
+      from:
+        {{- toYaml . | nindent 8 }}
+      {{- end }}
+    {{- if .Values.listeners.external.enabled }}
+    - ports:
+        - port: 19092
+    {{- end }}
+{{- end }}

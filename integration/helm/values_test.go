@@ -1,0 +1,148 @@
+//go:build integration && linux
+
+package helm
+
+import (
+	"fmt"
+	"net/http"
+	"os"
+	"path/filepath"
+	"strings"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"cordwood/configs"
+)
+
+func TestInvalidValuesAreRejected(t *testing.T) {
+	const scram, external = "sasl: {mechanisms: [SCRAM-SHA-512]}", "listeners: {external: {enabled: true, "
+	for values, want := range map[string]string{
+		"replicaCount: 3":                                    "replicaCount",
+		"replicas: 0":                                        "replicas",
+		"image: {tag: 1.10}":                                 "tag",
+		"terminationGracePeriodSeconds: 5":                   "terminationGracePeriodSeconds",
+		"config: {storage: {retension_ms: 1d}}":              "retension_ms",
+		"config: {node: {data_dir: /a}}":                     "data_dir",
+		"config: {cluster: {join: [a:1]}}":                   "join",
+		"config: {cluster: {tls: {mode: accept}}}":           "no effect without cluster.tls.secretName",
+		"config: {access: {mode: enforce}}":                  "acting as a node",
+		"config: {access: {mode: report}}":                   "HTTP clients send passwords",
+		"{rackLabel: zone, config: {node: {rack: a}}}":       "rack",
+		"fullnameOverride: " + strings.Repeat("a", 49):       "at most 48 characters",
+		"persistence: {size: 1Gi}":                           "rejects writes below 1GiB",
+		"persistence: {size: 10GB}":                          "size",
+		"http: {tls: {secretName: a, clientAuth: required}}": "clientAuth",
+
+		"listeners: {client: {tls: {clientAuth: required}}}":                                                       "secretName",
+		"listeners: {client: {sasl: {mechanisms: [PLAIN]}}}":                                                       "secretName",
+		"listeners: {client: {sasl: {mechanisms: [GSSAPI]}}}":                                                      "mechanisms",
+		"listeners: {client: {sasl: {lifetime: 1h}}}":                                                              "lifetime",
+		"listeners: {client: {" + scram + "}}":                                                                     "acting as a node",
+		"cluster: {secretName: a}\nlisteners: {client: {" + scram + "}}":                                           "set firstUser.secretName",
+		external + "host: 'k{id}.example.com'}}":                                                                   "would admit anyone",
+		external + "host: kafka.example.com}}":                                                                     "host",
+		external + "type: NodePort, host: kafka.example.com}}":                                                     "host",
+		external + "type: NodePort, sourceRanges: [10.0.0.0/8]}}":                                                  "sourceRanges",
+		external + "type: NodePort}}\nantiAffinity: preferred":                                                     "antiAffinity",
+		"serviceMonitor: {enabled: true}\nconfig: {access: {mode: report}, http: {login_without_tls: true}}":       "basicAuthSecretName",
+		"cluster: {secretName: a}\nlisteners: {client: {tls: {secretName: a}, sasl: {mechanisms: [OAUTHBEARER]}}}": "config.access.tokens",
+	} {
+		_, err := helm("template", "cordwood", chart, valuesFlag(t, values))
+		require.Error(t, err, values)
+		_, message, _ := strings.Cut(err.Error(), "Error:")
+		require.Contains(t, message, want, values)
+	}
+}
+
+func TestChartPassesLint(t *testing.T) {
+	out, err := helm("lint", "--strict", chart, "--values", secureValues)
+	require.NoError(t, err, out)
+}
+
+// TestAPIServerAcceptsVariants installs the chart, waits until its pods are admitted, and loads a pod's configuration as a node does.
+func TestAPIServerAcceptsVariants(t *testing.T) {
+	secure, err := os.ReadFile(secureValues)
+	require.NoError(t, err)
+	installServiceMonitorCRD(t)
+	const advertised = "listeners.external.advertise"
+	for _, c := range []struct {
+		name, values string
+		pods         int
+		want         map[string]string // settings of the last pod
+	}{
+		{"defaults", "{}", 3, map[string]string{
+			"node.id": "2", "cluster.name": "cordwood.defaults", "raft.advertise": "cordwood-2.cordwood-headless.defaults.svc.cluster.local:9093",
+		}},
+		{"single", "{replicas: 1, persistence: {size: 1Gi}, config: {access: {mode: off}, storage: {disk_stop: 104857600}}}", 1,
+			map[string]string{
+				"cluster.join": "cordwood-0.cordwood-headless.single.svc.cluster.local:7946", "access.mode": "off", "storage.disk_stop": "100MiB",
+			}},
+		{"monitored", string(secure) + "serviceMonitor: {enabled: true, basicAuthSecretName: scraper, labels: {release: prometheus}}", 3,
+			map[string]string{"access.mode": "enforce", "listeners.internal.login.mechanisms": "SCRAM-SHA-512"}},
+		{"load-balancer", `{replicas: 5, listeners: {external: {enabled: true, host: "kafka-{id}.example.com", port: 443,
+			annotations: {example.com/hostname: "kafka-{id}.example.com"}, sourceRanges: [192.0.2.0/24],
+			tls: {secretName: public, clientAuth: required}}}}`, 5,
+			map[string]string{advertised: "kafka-4.example.com:443", "listeners.external.tls.client_ca_file": "/secrets/external-tls/ca.crt"}},
+		{"node-port", "listeners: {external: {enabled: true, type: NodePort, allowAnonymous: true}}", 3,
+			map[string]string{advertised: "[" + hostIP + "]:31092"}},
+		{"node-name", `{firstUser: {secretName: admin}, listeners: {external: {enabled: true, type: NodePort, nodePort: 31093,
+			host: "{host}.example.com", sasl: {mechanisms: [SCRAM-SHA-256], lifetime: 1h}}}}`, 3,
+			map[string]string{advertised: "host-of-cordwood-2.example.com:31093", "listeners.external.login.lifetime": "1h"}},
+		{"scheduling-" + strings.Repeat("x", 52), `{antiAffinity: preferred, spreadTopologyKey: "", rackLabel: zone, podLabels: {zone: a},
+			podAnnotations: {a: b}, nodeSelector: {disk: ssd}, tolerations: [{operator: Exists}], serviceAccountName: default,
+			nodeAffinity: {preferredDuringSchedulingIgnoredDuringExecution: [{weight: 1, preference: {}}]}, clusterDomain: k8s.example,
+			podSecurityContext: {runAsUser: null, runAsGroup: null, fsGroup: null}, image: {pullSecrets: [registry]},
+			persistence: {storageClassName: fast}, networkPolicy: {clients: [{podSelector: {}}]}, podDisruptionBudget: {enabled: false},
+			extraEnv: [{name: CORDWOOD_LOG_LEVEL, value: debug}], extraVolumes: [{name: tmp, emptyDir: {}}],
+			extraVolumeMounts: [{name: tmp, mountPath: /tmp}]}`, 3, map[string]string{"node.rack": "a", "log.level": "debug"}},
+	} {
+		t.Run(c.name, func(t *testing.T) {
+			r := newRelease(t, c.name)
+			require.NoError(t, r.upgrade(valuesFlag(t, strings.ReplaceAll(c.values, "\t", " "))))
+			var pods []pod
+			eventually(t, "the pods are admitted", func() (err error) {
+				pods, err = r.pods()
+				return unless(len(pods) == c.pods, "%d pods: %v", len(pods), err)
+			})
+			environ, err := pods[c.pods-1].environ()
+			require.NoError(t, err)
+			files, err := r.configMap("cordwood")
+			require.NoError(t, err)
+			file := filepath.Join(t.TempDir(), "cordwood.yaml")
+			require.NoError(t, os.WriteFile(file, files["cordwood.yaml"], 0o644))
+			cfg, sources, err := configs.Load(file, nil, environ)
+			require.NoError(t, err)
+			require.Empty(t, configs.SecurityWarnings(cfg, sources))
+			for key, want := range c.want {
+				require.Equal(t, want, sources.Of(key).Value, key)
+			}
+		})
+	}
+}
+
+// TestNamespacesEnforcePodSecurity shows that the admission of the other tests' pods means something.
+func TestNamespacesEnforcePodSecurity(t *testing.T) {
+	r := newRelease(t, "as-root")
+	require.NoError(t, r.upgrade("--set=podSecurityContext.runAsNonRoot=false"))
+	eventually(t, "the pods are rejected", func() error {
+		var events struct{ Items []struct{ Message string } }
+		err := r.do(http.MethodGet, r.path("events"), nil, &events)
+		return unless(strings.Contains(fmt.Sprint(events), "violates PodSecurity"), "%v: %v", events, err)
+	})
+}
+
+// installServiceMonitorCRD defines the kind without a schema, so the fields of a ServiceMonitor are not validated.
+func installServiceMonitorCRD(t *testing.T) {
+	c, err := controlPlane()
+	require.NoError(t, err)
+	schema := object{"openAPIV3Schema": object{"type": "object", "x-kubernetes-preserve-unknown-fields": true}}
+	require.NoError(t, c.do(http.MethodPost, "/apis/apiextensions.k8s.io/v1/customresourcedefinitions", object{
+		"metadata": object{"name": "servicemonitors.monitoring.coreos.com"},
+		"spec": object{
+			"group": "monitoring.coreos.com", "scope": "Namespaced", "names": object{"plural": "servicemonitors", "kind": "ServiceMonitor"},
+			"versions": []object{{"name": "v1", "served": true, "storage": true, "schema": schema}},
+		},
+	}, nil))
+	eventually(t, "the kind is served", func() error { return c.do(http.MethodGet, "/apis/monitoring.coreos.com/v1", nil, nil) })
+}
