@@ -10,8 +10,6 @@ services:
   grafana:
     image: grafana/grafana:12.1.0
     environment:
-      PROMETHEUS_URL: http://prometheus:9090
-      DASHBOARDS_DIR: /etc/cordwood/dashboards
       GF_DASHBOARDS_DEFAULT_HOME_DASHBOARD_PATH: /etc/cordwood/dashboards/cluster.json
       GF_AUTH_ANONYMOUS_ENABLED: "true"
       GF_ANALYTICS_REPORTING_ENABLED: "false"

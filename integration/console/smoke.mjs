@@ -23,6 +23,7 @@ export const views = {
 	'compare.html': '#rules:has(canvas) tbody tr',
 	'audit.html': '#table .say, #table tbody tr',
 	'docs.html?page=disk-full': '#text h1',
+	'docs.html?page=runbooks#under-min-isr': '#under-min-isr',
 	'lab.html': '.lab-node',
 };
 export const fileOf = (view) => view.replace(/\.html|\?(name|id)=/g, ' ').trim().replace(/[^a-z0-9]+/g, '-');
@@ -61,6 +62,13 @@ export function smokeTests(browser, lab) {
 				await page.keyboard.press('Enter');
 				await page.waitForSelector('#main:focus');
 				assert.equal(await page.evaluate(() => location.hash), '');
+			}),
+
+		/** Alerts link to a section of a page that is rendered only after it has loaded. */
+		runbookSection: () =>
+			visit('docs.html?page=runbooks#under-min-isr', async (page) => {
+				await page.waitForFunction(() => Math.abs(document.querySelector('#under-min-isr').getBoundingClientRect().top) < 100);
+				await page.waitForSelector('a[href="docs.html?page=restore#undetected-rollbacks"]');
 			}),
 
 		headlines: () =>

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 )
 
 // Reasons to balance a cluster. They are warnings.
@@ -20,6 +21,9 @@ const (
 	minDiskSkew   = 1 << 30 // bytes; retention alone makes replicas differ by a segment
 )
 
+// leadersReturnWithin is how long a node may take after its start to regain the partitions that prefer it.
+const leadersReturnWithin = time.Minute
+
 // nodeLoad is the number of leaders or bytes on one node.
 type nodeLoad struct {
 	node   int32
@@ -32,36 +36,55 @@ func (h *Health) addSkew(v *View, facts []NodeFacts) {
 	if !v.settled() {
 		return
 	}
-	var leaders []nodeLoad
-	bytes := map[string][]nodeLoad{}
-	sameRackOnly := hasUnevenRacks(v.Nodes)
-	for _, f := range facts {
-		n := v.Node(f.Node)
-		if n == nil {
-			continue
-		}
-		if !f.Drained {
-			leaders = append(leaders, nodeLoad{n.ID, int64(n.Leaders), 1})
-		}
-		if f.Logs != nil {
-			peers := ""
-			if sameRackOnly {
-				peers = n.Rack
-			}
-			bytes[peers] = append(bytes[peers], nodeLoad{n.ID, f.Logs.Total, f.Logs.Largest})
-		}
-	}
-	if most, least, skewed := findSkew(leaders, minLeaderSkew); skewed {
+	if most, least, skewed := findSkew(leaderLoads(v, facts), minLeaderSkew); skewed {
 		h.warn(LeaderSkew, fmt.Sprintf("node %d leads %d partitions, node %d leads %d", most.node, most.amount, least.node, least.amount))
 	}
 	var details []string
-	for _, peers := range slices.Sorted(maps.Keys(bytes)) {
-		if most, least, skewed := findSkew(bytes[peers], minDiskSkew); skewed {
+	groups := diskLoads(v, facts)
+	for _, rack := range slices.Sorted(maps.Keys(groups)) {
+		if most, least, skewed := findSkew(groups[rack], minDiskSkew); skewed {
 			details = append(details,
 				fmt.Sprintf("node %d stores %s, node %d stores %s", most.node, Bytes(most.amount), least.node, Bytes(least.amount)))
 		}
 	}
 	h.warn(DiskSkew, details...)
+}
+
+// leaderLoads returns the leader counts. It returns none while they are uneven on purpose or about to change: a node is drained, or has
+// just started and is still regaining its leaderships.
+func leaderLoads(v *View, facts []NodeFacts) (loads []nodeLoad) {
+	for _, f := range facts {
+		if f.Drained || f.Told && f.Up < leadersReturnWithin.Milliseconds() && v.awaitsLeadership(f.Node) {
+			return nil
+		}
+	}
+	for _, n := range v.Nodes {
+		loads = append(loads, nodeLoad{n.ID, int64(n.Leaders), 1})
+	}
+	return loads
+}
+
+// awaitsLeadership reports whether a node is the preferred replica of a partition that it does not lead.
+func (v *View) awaitsLeadership(id int32) bool {
+	return slices.ContainsFunc(v.Topics, func(t Topic) bool {
+		return slices.ContainsFunc(t.Partitions, func(p Partition) bool { return p.Leader != id && slices.Index(p.Replicas, id) == 0 })
+	})
+}
+
+// diskLoads returns the stored bytes in groups of comparable nodes: by rack if racks differ in size, otherwise all together.
+func diskLoads(v *View, facts []NodeFacts) map[string][]nodeLoad {
+	groups, byRack := map[string][]nodeLoad{}, hasUnevenRacks(v.Nodes)
+	for _, f := range facts {
+		n, rack := v.Node(f.Node), ""
+		if n == nil || f.Logs == nil {
+			continue
+		}
+		if byRack {
+			rack = n.Rack
+		}
+		groups[rack] = append(groups[rack], nodeLoad{n.ID, f.Logs.Total, f.Logs.Largest})
+	}
+	return groups
 }
 
 // settled reports whether every node is alive, and every partition is led, in sync and not being reassigned.

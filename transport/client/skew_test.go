@@ -2,6 +2,7 @@ package client
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -47,6 +48,11 @@ func TestSkewIsAWarning(t *testing.T) {
 			then(v, facts)
 		}
 	}
+	displaced := func(uptime time.Duration) func(*View, []NodeFacts) {
+		return func(v *View, facts []NodeFacts) {
+			v.Nodes[0].Leaders, v.Topics[0].Partitions[0].Leader, facts[0].Up = 0, 2, uptime.Milliseconds()
+		}
+	}
 	for _, c := range []struct {
 		name         string
 		change       func(*View, []NodeFacts)
@@ -58,6 +64,8 @@ func TestSkewIsAWarning(t *testing.T) {
 		{"over 30%", leaders(24, 17, 19), LeaderSkew, "node 1 leads 24 partitions, node 2 leads 17"},
 		{"few partitions", leaders(3, 0, 0, 0), "", ""},
 		{"a drained node", func(v *View, f []NodeFacts) { v.Nodes[0].Leaders, f[0].Drained = 0, true }, "", ""},
+		{"a restarted node", displaced(time.Second), "", ""},
+		{"leaders did not return", displaced(time.Minute), LeaderSkew, "node 2 leads 20 partitions, node 1 leads 0"},
 		{"a new node", stores(1024, 0), DiskSkew, "node 2 stores 10.0 GiB, node 1 stores 0 B"},
 		{"little data", stores(1, 1024, 0, 0, 0), "", ""},
 		{"one large partition", stores(50<<10, 60<<10), "", ""},

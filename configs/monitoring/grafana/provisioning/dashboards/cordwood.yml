@@ -3,4 +3,4 @@ providers:
   - name: cordwood
     folder: Cordwood
     type: file
-    options: { path: $DASHBOARDS_DIR }
+    options: { path: /etc/cordwood/dashboards }

@@ -1,0 +1,60 @@
+//go:build integration
+
+package loops
+
+import (
+	"context"
+	"slices"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cordwood/integration/harness"
+	"cordwood/transport/dialect"
+)
+
+// TestSkewWarningAndTopicMetrics writes to partitions that one node leads, and reads them in responses that end inside a batch.
+func TestSkewWarningAndTopicMetrics(t *testing.T) {
+	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+	defer cancel()
+	c := start(t, 3, harness.Options{})
+	assigned(t, c, "orders", slices.Repeat([][]int{{1, 2, 3}}, 4))
+	eventually(t, time.Minute, "a warning, and exit code 0", func() bool {
+		out, code := try(t, c, "health")
+		return code == 0 && strings.Contains(out, "warning: leader-skew  1  node 1 leads 4 partitions, node 2 leads 0")
+	})
+
+	const records = 2000
+	kafka, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(3000), kgo.FetchMaxPartitionBytes(20_000))
+	require.NoError(t, err)
+	defer kafka.Close()
+	var all []*kgo.Record
+	for range records {
+		all = append(all, &kgo.Record{Topic: "orders", Value: make([]byte, 100)})
+	}
+	require.NoError(t, kafka.ProduceSync(ctx, all...).FirstErr())
+	kafka.AddConsumePartitions(map[string]map[int32]kgo.Offset{"orders": {0: kgo.NewOffset().At(0)}})
+	for read := 0; read < records; {
+		fetches := kafka.PollFetches(ctx)
+		require.NoError(t, fetches.Err())
+		read += fetches.NumRecords()
+	}
+
+	total := func(name string) float64 { return metric(t, c, "cordwood_topic_"+name+`{topic="orders"}`) }
+	require.EqualValues(t, records, total("records_in_total"))
+	require.EqualValues(t, records, total("records_out_total"))
+	size := total("bytes_in_total")
+	require.Equal(t, 3*size, total("size_bytes"))
+	require.Greater(t, total("bytes_out_total"), size, "a partial batch is sent again")
+
+	admin := connect(t, c)
+	defer admin.Close()
+	report, err := admin.NodeReport(ctx, 2)
+	require.NoError(t, err)
+	require.NotNil(t, report.Facts)
+	require.Equal(t, &dialect.LogSizes{Total: int64(size), Largest: int64(size)}, report.Facts.Logs)
+}
