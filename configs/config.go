@@ -98,6 +98,8 @@ type Access struct {
 	PrincipalRules string   `key:"principal_rules" default:"DEFAULT"`
 	FirstUserFile  string   `key:"first_user_file" default:"" unit:"path"`
 	Tokens         Tokens   `key:"tokens"`
+
+	AllowIfNoACL bool `key:"allow_everyone_if_no_acl_found" default:"false"`
 }
 
 // Tokens configures the validation of OAUTHBEARER tokens.

@@ -6,6 +6,8 @@
 # An environment variable overrides this file (CORDWOOD_STORAGE_SEGMENT_BYTES=512MiB), a flag overrides both
 # (--set storage.segment_bytes=512MiB). Unknown keys and variables are errors. A duration needs its unit: 500ms, 30s, 5m,
 # 12h, 7d; keys that end in _ms also accept a number of milliseconds. A size is a number of bytes, or 4KiB, 1MiB, 1GiB.
+#
+# Topic defaults, log.level and some limits can be overridden at run time: see cordwood cluster config.
 
 # Identity of this node, and its data directory.
 node:
@@ -294,6 +296,9 @@ access:
   # Principals that bypass ACLs, such as User:alice, in addition to the super users stored in the cluster. Use it to recover from a
   # lockout.
   super_users: []
+  # Whether every principal may do everything on a resource that no ACL covers, as with Kafka's allow.everyone.if.no.acl.found. Use the
+  # same value on every node.
+  allow_everyone_if_no_acl_found: false
   # Maps client certificates to principals, as Kafka's ssl.principal.mapping.rules does: the first matching rule applies.
   # "RULE:^CN=(.*?),OU=billing.*$/$1/L, DEFAULT" maps CN=App,OU=billing to User:app. DEFAULT is the whole subject.
   principal_rules: DEFAULT

@@ -72,6 +72,7 @@ var kafkaMappings = []kafkaMapping{
 	{"transactional.id.expiration.ms", "transactions.id_expiration"},
 
 	{"super.users", "access.super_users"},
+	{"allow.everyone.if.no.acl.found", "access.allow_everyone_if_no_acl_found"},
 	{"ssl.principal.mapping.rules", "access.principal_rules"},
 	{"sasl.oauthbearer.jwks.endpoint.url", "access.tokens.keys"},
 	{"sasl.oauthbearer.expected.issuer", "access.tokens.issuer"},

@@ -83,6 +83,7 @@ func TestTranslatesKafkaValues(t *testing.T) {
 			want: "storage.retention_ms=-1 storage.flush_ms=1ms node.id=1 storage.compaction_rate=0"},
 		"large messages": {env: "KAFKA_MESSAGE_MAX_BYTES=2000000000 KAFKA_SOCKET_REQUEST_MAX_BYTES=1073741824",
 			want: "topics.max_message_bytes=1073741823 limits.inflight_bytes=1GiB", warning: "limited by the maximum request size"},
+		"no ACL found":   {env: kafkaBasics + "KAFKA_ALLOW_EVERYONE_IF_NO_ACL_FOUND=true", want: "access.allow_everyone_if_no_acl_found=true"},
 		"no counterpart": {env: kafkaBasics + "KAFKA_SSL_KEY_PASSWORD=hunter2", warning: "KAFKA_SSL_KEY_PASSWORD: has no counterpart"},
 		"invalid":        {env: "KAFKA_LOG_RETENTION_HOURS=1d", fault: `KAFKA_LOG_RETENTION_HOURS: "1d" is not a whole number`},
 		"out of range":   {env: "KAFKA_NUM_PARTITIONS=0", fault: "KAFKA_NUM_PARTITIONS: topics.partitions: 0 is not between"},

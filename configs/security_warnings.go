@@ -27,6 +27,10 @@ func SecurityWarnings(cfg *Config, src *Sources) []ValidationError {
 	} else if u, err := url.Parse(cfg.Access.Tokens.Keys); err == nil && u.Scheme == "http" && !isLoopback(u.Hostname()) {
 		c.errorf("access.tokens.keys", "is fetched without TLS: anyone who can alter that traffic can authenticate as any user")
 	}
+	if cfg.Access.AllowIfNoACL && cfg.Access.Mode != "off" {
+		c.errorf("access.allow_everyone_if_no_acl_found", "opens resources without ACLs to everyone: until the cluster has one, any client "+
+			"can change users and ACLs")
+	}
 	for _, p := range cfg.Access.SuperUsers {
 		if !strings.HasPrefix(p, "User:") {
 			c.errorf("access.super_users", "%q matches no client: principals start with User:", p)

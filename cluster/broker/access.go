@@ -135,7 +135,7 @@ func (b *Broker) authPolicies() map[string]api.LoginPolicy {
 func (b *Broker) accessPolicy() api.AccessPolicy {
 	remembered := newDenialLog(b.log.With("component", "api"), b.cfg.Access.Mode == string(api.AccessEnforce))
 	return api.AccessPolicy{Mode: api.AccessMode(b.cfg.Access.Mode), Super: b.cfg.Access.SuperUsers,
-		Refused: remembered.add, Refusals: remembered.all}
+		AllowIfNoACL: b.cfg.Access.AllowIfNoACL, Refused: remembered.add, Refusals: remembered.all}
 }
 
 // checker checks credentials against the newest metadata.

@@ -18,6 +18,7 @@ func groupOptions(c *configs.Config) group.Options {
 	o.InitialDelay, o.MaxSize = c.Groups.InitialRebalanceDelay.Std(), c.Groups.MaxSize
 	o.ConsumerSession, o.ConsumerHeartbeat = c.Groups.ConsumerSession.Std(), c.Groups.ConsumerHeartbeat.Std()
 	o.Retention = c.Groups.OffsetsRetention.Std()
+	o.AllowIfNoACL = c.Access.AllowIfNoACL
 	return o
 }
 

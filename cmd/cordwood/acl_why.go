@@ -105,9 +105,14 @@ func viewWhy(q access.Question, authorizer *client.Authorizer) *aclWhyView {
 		v.Reason = access.UserOf(q.Principal) + " is a super user and bypasses ACLs"
 	case why.By != nil:
 		v.Reason = "an ACL " + why.By.String()
+	case why.Uncovered != "":
+		v.Reason = why.Uncovered + " has no ACL, and access.allow_everyone_if_no_acl_found is true"
 	default:
 		v.Reason = fmt.Sprintf("no ACL allows %s %s on %s", q.Principal, access.OperationName(q.Operation),
 			access.ResourceName(q.Kind, q.Name, kmsg.ACLResourcePatternTypeLiteral))
+		if authorizer.AllowIfNoACL {
+			v.Reason += "; it has other ACLs, so access.allow_everyone_if_no_acl_found does not apply"
+		}
 	}
 	if why.Allowed && !why.Super && q.Host == "" {
 		if hosts := authorizer.DeniedHosts(q); len(hosts) > 0 {

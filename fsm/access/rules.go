@@ -16,6 +16,7 @@ const RulesMax = 100_000
 // Rules is an immutable set of ACLs, indexed by principal and resource. nil is empty.
 type Rules struct {
 	byPrincipal map[string]*principalACLs
+	patterns    patternIndex
 	count       int
 
 	allowByAddress bool // see WithAddressMatching
@@ -39,16 +40,21 @@ type Question struct {
 	Operation kmsg.ACLOperation
 	Kind      kmsg.ACLResourceType
 	Name      string
+	// AllowIfNoACL is Kafka's allow.everyone.if.no.acl.found: everything is allowed on a resource that no ACL covers.
+	AllowIfNoACL bool
 }
 
 // Decision is an authorization result.
 type Decision struct {
 	Allowed bool
-	By      Rule // the deciding ACL; zero if none matched, which denies
+	By      Rule // the deciding ACL; zero if none matched
 }
 
 // Decide authorizes a request without allocating.
 func (r *Rules) Decide(q *Question) (d Decision) {
+	if q.AllowIfNoACL && !r.Covers(q.Kind, q.Name) {
+		return Decision{Allowed: true}
+	}
 	if r == nil {
 		return d
 	}
@@ -206,6 +212,7 @@ func (r *Rules) change(rules []Rule, edit func(old []entry, rule entry) []entry)
 	next := &Rules{byPrincipal: map[string]*principalACLs{}}
 	if r != nil {
 		next.byPrincipal, next.count, next.allowByAddress = maps.Clone(r.byPrincipal), r.count, r.allowByAddress
+		next.patterns = r.patterns.clone()
 	}
 	cloned := map[string]*principalACLs{}
 	for _, rule := range rules {
@@ -218,6 +225,7 @@ func (r *Rules) change(rules []Rule, edit func(old []entry, rule entry) []entry)
 		old := byResource[key]
 		edited := edit(old, newEntry(rule))
 		next.count += len(edited) - len(old)
+		next.patterns.add(&rule, len(edited)-len(old))
 		if len(edited) == 0 {
 			delete(byResource, key)
 		} else {
@@ -232,6 +240,7 @@ func (r *Rules) change(rules []Rule, edit func(old []entry, rule entry) []entry)
 		b.indexPrefixLengths()
 		next.byPrincipal[p] = b
 	}
+	next.patterns.indexPrefixLengths()
 	return next
 }
 

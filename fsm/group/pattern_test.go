@@ -43,6 +43,11 @@ func TestPatternSelectsOnlyTopicsThatItsMemberMayDescribe(t *testing.T) {
 	reads(orders, secret)
 	w.apply(&metadata.AlterAccessRules{Remove: []access.Rule{describe("orders"), describe("secret")}})
 	reads()
+	w.shard.opt.AllowIfNoACL = true
+	bobs := describe("secret")
+	bobs.Principal = "User:bob"
+	w.apply(&metadata.AlterAccessRules{Add: []access.Rule{bobs}})
+	reads(orders)
 	w.viewer = Viewer{} // it has become a super user
 	reads(orders, secret)
 }

@@ -24,6 +24,8 @@ type Options struct {
 	ConsumerSession time.Duration
 	// ConsumerHeartbeat is group.consumer.heartbeat.interval.ms. If 0, it scales with the number of members (intervals.go).
 	ConsumerHeartbeat time.Duration
+	// AllowIfNoACL is allow.everyone.if.no.acl.found, for the topics that a regex subscription may match.
+	AllowIfNoACL bool
 }
 
 // DefaultOptions are Kafka's defaults, with a bound for the size of a group.
@@ -60,9 +62,9 @@ type Viewer struct {
 	Host      string // its address
 }
 
-func (v Viewer) canDescribe(img *metadata.Image, topic string) bool {
+func (v Viewer) canDescribe(img *metadata.Image, topic string, allowIfNoACL bool) bool {
 	return v == Viewer{} || img.AccessRules().Decide(&access.Question{Principal: v.Principal, Host: v.Host,
-		Operation: kmsg.ACLOperationDescribe, Kind: kmsg.ACLResourceTypeTopic, Name: topic}).Allowed
+		Operation: kmsg.ACLOperationDescribe, Kind: kmsg.ACLResourceTypeTopic, Name: topic, AllowIfNoACL: allowIfNoACL}).Allowed
 }
 
 // Response completes the request with the given Ticket. Each request gets at most one.

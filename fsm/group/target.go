@@ -119,7 +119,7 @@ func (s *Shard) topicsOf(c *consumerGroup) (topics []assign.Topic, subscribed ma
 		}
 		if r.pattern != nil {
 			for name := range r.pattern.topics {
-				if r.viewer.canDescribe(s.now.Image, name) {
+				if r.viewer.canDescribe(s.now.Image, name, s.opt.AllowIfNoACL) {
 					add(name)
 				}
 			}

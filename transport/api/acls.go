@@ -66,7 +66,7 @@ func handleDescribeACLs(h *Handlers, _ context.Context, r *transport.Request) tr
 }
 
 func (p *AccessPolicy) report() *dialect.AccessReport {
-	r := &dialect.AccessReport{Mode: string(p.Mode), Super: p.Super}
+	r := &dialect.AccessReport{Mode: string(p.Mode), Super: p.Super, AllowIfNoACL: p.AllowIfNoACL}
 	if p.Refusals != nil {
 		r.Refusals, r.Forgotten = p.Refusals()
 	}

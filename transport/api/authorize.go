@@ -28,6 +28,8 @@ type AccessPolicy struct {
 	Mode AccessMode
 	// Super lists super users in addition to those in the metadata.
 	Super []string
+	// AllowIfNoACL allows everything on resources that no ACL covers.
+	AllowIfNoACL bool
 	// Refused is called for each denial, also in AccessReport mode. It must not block. May be nil.
 	Refused func(q access.Question, d access.Decision)
 	// Refusals returns the retained denials and the number dropped. May be nil.
@@ -80,6 +82,7 @@ func (h *Handlers) checkACLs(r *transport.Request, op kmsg.ACLOperation, kind km
 		return true // brokers are trusted, and authorize their own clients
 	}
 	q := access.Question{Principal: principalOf(r), Host: r.Conn.Host, Operation: op, Kind: kind, Name: name}
+	q.AllowIfNoACL = h.Node.Access.AllowIfNoACL
 	if h.isSuper(q.Principal) {
 		return true
 	}
@@ -101,9 +104,11 @@ func (h *Handlers) authorizeIdempotentWrite(r *transport.Request) bool {
 	if !h.aclsEnabled(r) || r.Conn.Internal {
 		return true
 	}
-	principal := principalOf(r)
-	return h.isSuper(principal) || h.Metadata.Image().AccessRules().DecideAny(principal, r.Conn.Host, toWrite, onTopic) ||
-		h.authorizeCluster(r, toWriteIdempotent)
+	principal, rules := principalOf(r), h.Metadata.Image().AccessRules()
+	if h.Node.Access.AllowIfNoACL && !rules.Covers(onTopic, access.AnyName) {
+		return true // without a wildcard ACL, some topic name has none
+	}
+	return h.isSuper(principal) || rules.DecideAny(principal, r.Conn.Host, toWrite, onTopic) || h.authorizeCluster(r, toWriteIdempotent)
 }
 
 func (h *Handlers) isSuper(principal string) bool {

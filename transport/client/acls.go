@@ -105,6 +105,8 @@ type Authorizer struct {
 	Mode  string // access.mode of the responding node; empty on Apache Kafka
 	rules *access.Rules
 	super []string // principals
+
+	AllowIfNoACL bool // its access.allow_everyone_if_no_acl_found
 }
 
 // Authorizer fetches the ACLs and super users.
@@ -119,7 +121,7 @@ func (c *Client) Authorizer(ctx context.Context) (*Authorizer, error) {
 	}
 	r := &Authorizer{}
 	if report != nil {
-		r.Mode, r.super = report.Mode, report.Super
+		r.Mode, r.super, r.AllowIfNoACL = report.Mode, report.Super, report.AllowIfNoACL
 	}
 	for _, a := range accounts {
 		if a.Super {
@@ -138,6 +140,8 @@ type Decision struct {
 	Allowed bool
 	Super   bool         // a super user, which bypasses ACLs
 	By      *access.Rule // the deciding ACL; nil if none matches or Super is set
+	// Uncovered names the resource that allows the request by having no ACL; see Authorizer.AllowIfNoACL.
+	Uncovered string
 }
 
 // DeniedHosts returns the hosts of all DENY rules that match q apart from its host.
@@ -161,6 +165,7 @@ func (r *Authorizer) Why(q access.Question) Decision {
 		return Decision{Allowed: true, Super: true}
 	}
 	q.Host = access.CanonicalHost(q.Host) // as a listener reports it
+	q.AllowIfNoACL = r.AllowIfNoACL
 	d := r.rules.Decide(&q)
 	if !d.Allowed && q.Kind == kmsg.ACLResourceTypeTopic && q.Operation == kmsg.ACLOperationCreate {
 		// CREATE on the cluster allows creating any topic, regardless of topic ACLs.
@@ -172,6 +177,8 @@ func (r *Authorizer) Why(q access.Question) Decision {
 	v := Decision{Allowed: d.Allowed}
 	if d.By != (access.Rule{}) {
 		v.By = &d.By
+	} else if d.Allowed {
+		v.Uncovered = access.ResourceName(q.Kind, q.Name, kmsg.ACLResourcePatternTypeLiteral)
 	}
 	return v
 }

@@ -43,6 +43,8 @@ type AccessReport struct {
 	Refusals  []Refusal `json:"refusals,omitempty"`
 	// AllowByAddress means that the hosts of ALLOW ACLs are compared as addresses, not as text.
 	AllowByAddress bool `json:"allowByAddress,omitempty"`
+	// AllowIfNoACL is access.allow_everyone_if_no_acl_found.
+	AllowIfNoACL bool `json:"allowIfNoAcl,omitempty"`
 }
 
 // Refusal is an operation that ACLs deny, or would deny if they were enforced.
