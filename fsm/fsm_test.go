@@ -489,6 +489,18 @@ func TestReadsSnapshotWithNodesExcludedFromGrowth(t *testing.T) {
 	require.Equal(t, map[int32]string{2: "d2", 10: "d10"}, image.Partition(id).Excluded)
 }
 
+// The golden file never changes: every later version must read it.
+func TestReadsSnapshotWithDynamicTopicDefaults(t *testing.T) {
+	f := New(Options{})
+	f.Apply(entry(t, 11, &metadata.SetCluster{ClusterID: "cluster", Level: metadata.OperationsLevel}))
+	f.Apply(entry(t, 12, register(1, metadata.OperationsLevel)))
+	want := metadata.DynamicConfigs{Node: map[string]string{"log.level": "debug"}, Cluster: map[string]string{"log.retention.ms": "-1"}}
+	f.Apply(entry(t, 13, &metadata.AlterBrokerConfigs{Brokers: []metadata.BrokerConfigChange{
+		{Broker: metadata.NoNode, Set: want.Cluster}, {Broker: 1, Set: want.Node},
+	}}))
+	require.Equal(t, want, goldenSnapshot(t, "testdata/snapshot-1-level-10-configs", f).Image().DynamicConfigs(1))
+}
+
 // goldenSnapshot compares a snapshot of f with a golden file, and returns the FSM restored from that file.
 func goldenSnapshot(t *testing.T, file string, f *FSM) *FSM {
 	t.Helper()

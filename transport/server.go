@@ -97,13 +97,17 @@ type Server struct {
 	ctx           context.Context
 	cancel        context.CancelFunc
 	nextID        atomic.Uint64
+	connsMax      atomic.Int64 // the current connection limit; written under mu
 
 	mu        sync.Mutex
 	listeners []*listener
 	conns     map[*conn]struct{}
 	evictor   connEvictor
-	draining  bool
-	work      sync.WaitGroup // accept loops and connections
+	// brokerConnsMax is the limit of the inter-broker listener. It never falls: connections admitted under a higher limit stay open, and
+	// must not shut out brokers.
+	brokerConnsMax int
+	draining       bool
+	work           sync.WaitGroup // accept loops and connections
 }
 
 type listener struct {
@@ -138,6 +142,7 @@ func NewServer(opt Options) (*Server, error) {
 		largeRequests: limit.NewSemaphore(limit.AllCPUsButOne()), largeFrames: limit.NewSemaphore(limit.AllCPUsButOne()),
 		log: opt.Logger, errLog: newClientErrorLog(opt.Logger), conns: map[*conn]struct{}{},
 	}
+	s.SetConnectionsMax(opt.ConnectionsMax)
 	s.budget.evictStalled = func(n int64) { s.evictStalled(s.budget, n) }
 	s.internal.evictStalled = func(n int64) { s.evictStalled(s.internal, n) }
 	s.metrics = newMetrics(func() int64 { return s.budget.held() + s.internal.held() })
@@ -150,6 +155,14 @@ func NewServer(opt Options) (*Server, error) {
 	}
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	return s, nil
+}
+
+// SetConnectionsMax replaces Options.ConnectionsMax for new connections. It closes none.
+func (s *Server) SetConnectionsMax(n int) {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	s.connsMax.Store(int64(n))
+	s.brokerConnsMax = max(s.brokerConnsMax, n+reservedConnections)
 }
 
 func (s *Server) budgetOf(l *listener) *budget {
@@ -264,11 +277,11 @@ func (s *Server) admit(l *listener, raw net.Conn) {
 			return
 		}
 	}
-	maxConns := s.opt.ConnectionsMax
-	if l.Internal {
-		maxConns += reservedConnections
-	}
 	s.mu.Lock()
+	maxConns := int(s.connsMax.Load())
+	if l.Internal {
+		maxConns = s.brokerConnsMax
+	}
 	if s.draining {
 		s.mu.Unlock()
 		_ = raw.Close()
@@ -312,7 +325,7 @@ var errTooManyConnections = errors.New("limits.connections_max is reached")
 func (s *Server) admitClient(c *conn) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	if len(s.conns) <= s.opt.ConnectionsMax {
+	if len(s.conns) <= int(s.connsMax.Load()) {
 		return nil
 	}
 	old := s.evictor.pick(s.conns, c.info.Host, time.Now())
@@ -327,7 +340,7 @@ func (s *Server) admitClient(c *conn) error {
 func (s *Server) reject(l *listener, raw net.Conn, reason, text string) {
 	_ = raw.Close()
 	s.metrics.closed.WithLabelValues(reason).Inc()
-	s.errLog.report(raw.RemoteAddr(), reason, text, "listener", l.Name, "max", s.opt.ConnectionsMax)
+	s.errLog.report(raw.RemoteAddr(), reason, text, "listener", l.Name, "max", s.connsMax.Load())
 }
 
 // ended is called by a connection when it has ended.
@@ -351,9 +364,9 @@ func (s *Server) ended(c *conn, err error) {
 	} else if errors.Is(err, errSlowReader) {
 		s.errLog.report(c.info.Remote, "slow", "connection closed: "+err.Error(), "listener", c.lis.Name)
 	} else if errors.Is(err, errTooManyConnections) {
-		s.errLog.report(c.info.Remote, "connections-max", "connection closed: "+err.Error(), "listener", c.lis.Name, "max", s.opt.ConnectionsMax)
+		s.errLog.report(c.info.Remote, "connections-max", "connection closed: "+err.Error(), "listener", c.lis.Name, "max", s.connsMax.Load())
 	} else if errors.Is(err, errEvicted) {
-		s.errLog.report(c.info.Remote, "replaced", "connection closed: "+err.Error(), "listener", c.lis.Name, "max", s.opt.ConnectionsMax)
+		s.errLog.report(c.info.Remote, "replaced", "connection closed: "+err.Error(), "listener", c.lis.Name, "max", s.connsMax.Load())
 	}
 }
 

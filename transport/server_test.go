@@ -534,6 +534,30 @@ func TestConnectionLimitLeavesCapacityForNodes(t *testing.T) {
 	}
 }
 
+func TestLoweredConnectionLimitKeepsConnectionsAndAdmitsNodes(t *testing.T) {
+	srv := start(t, &stub{}, func(o *transport.Options) { o.ConnectionsMax = 1 })
+	srv.SetConnectionsMax(300)
+	var first *rpc.Conn
+	for range 300 { // more than the slots that are reserved for nodes
+		c := dialRPC(t, srv, "external", rpc.Options{})
+		if _, err := c.Do(t.Context(), metadata(1)); err != nil {
+			t.Fatal(err)
+		}
+		if first == nil {
+			first = c
+		}
+	}
+	srv.SetConnectionsMax(2)
+	if n, err := dialRaw(t, srv, "external").Read(make([]byte, 1)); err == nil {
+		t.Fatalf("a new client got %d bytes", n)
+	}
+	for _, c := range []*rpc.Conn{first, dialRPC(t, srv, "internal", rpc.Options{})} {
+		if _, err := c.Do(t.Context(), metadata(1)); err != nil {
+			t.Fatal(err)
+		}
+	}
+}
+
 func TestClosesIdleConnectionsButNotParkedOnes(t *testing.T) {
 	gate := make(chan struct{})
 	s := &stub{handle: func(_ context.Context, r *transport.Request) transport.Response {

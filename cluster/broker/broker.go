@@ -46,6 +46,8 @@ type Options struct {
 	Version string          // of this binary, shown to other nodes and in metrics
 	Logger  *slog.Logger    // nil: discards
 	Reload  <-chan struct{} // each value reloads certificates and secrets now instead of at the next poll; may be nil
+	// LogLevel is the level of Logger's handler, which clients change. If nil, their changes do not affect Logger.
+	LogLevel *LogLevel
 }
 
 // Broker is one node. Run starts and stops it; its components call the other methods from any goroutine.
@@ -67,6 +69,7 @@ type Broker struct {
 	dir          *logstore.Dir
 	inspection   logstore.Inspection
 	defaults     *metadata.Defaults
+	dynamic      metadata.DynamicConfigs // as last applied by applyDynamicConfigs
 	deltas       *deltas
 	history      *history
 	members      *membership.Membership
@@ -111,6 +114,9 @@ func New(opt Options) (*Broker, error) {
 	}
 	if opt.Logger == nil {
 		opt.Logger = slog.New(slog.DiscardHandler)
+	}
+	if opt.LogLevel == nil {
+		opt.LogLevel = NewLogLevel(opt.Config.Log.Level)
 	}
 	b := &Broker{
 		opt: opt, cfg: opt.Config, begun: time.Now(), log: opt.Logger.With("node", opt.Config.Node.ID), defaults: defaults,
@@ -225,12 +231,15 @@ func (b *Broker) join(starting, running context.Context) error {
 	if err := b.checkCluster(image); err != nil {
 		return err
 	}
+	b.applyDynamicConfigs(image)
 	if err := b.openLogs(starting, image, epoch); err != nil {
 		return unlessStopped(starting, err)
 	}
 	b.session.index.Store(image.Index())
 	b.expiry.applied.Store(image.Index())
-	b.subscribers = []subscriber{{"replicas", b.replicas.Apply}, {"groups", b.topicsDeleted}, {"users", b.usersChanged}}
+	b.subscribers = []subscriber{
+		{"configs", b.configsChanged}, {"replicas", b.replicas.Apply}, {"groups", b.topicsDeleted}, {"users", b.usersChanged},
+	}
 	b.loops.Go(func() { b.applyLoop(running, image) })
 	b.loops.Go(func() { b.newTxnLogs().resolveLoop(running) })
 	b.loops.Go(func() { b.handlers.WatchBrokers(running) })

@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"maps"
 	"math"
 	"slices"
 	"strconv"
@@ -49,14 +50,20 @@ func groupDefaults(c *configs.Config) api.GroupDefaults {
 	}
 }
 
-// brokerConfigs returns the effective configuration under Kafka's names, for DescribeConfigs of this broker. All of it is
-// read-only: only the configuration file changes it.
+// staticConfigs returns brokerConfigs of the running node, whose log.level may have been reloaded.
+func (b *Broker) staticConfigs() []api.BrokerConfig {
+	c := *b.cfg
+	c.Log.Level = b.opt.LogLevel.staticLevel()
+	return brokerConfigs(&c)
+}
+
+// brokerConfigs returns the static configuration under Kafka's names, for DescribeConfigs of this broker.
 func brokerConfigs(c *configs.Config) []api.BrokerConfig {
 	builtIn, _ := configs.Defaults()
 	out, defaults := brokerConfigRows(c), brokerConfigRows(builtIn)
 	for i := range out {
 		out[i].ReadOnly = true
-		out[i].Default = out[i].Value == defaults[i].Value
+		out[i].Default = slices.ContainsFunc(defaults, func(d api.BrokerConfig) bool { return d.Name == out[i].Name && d.Value == out[i].Value })
 		out[i].Source = sourceStatic
 		if out[i].Default {
 			out[i].Source = sourceDefault
@@ -90,8 +97,7 @@ func brokerConfigRows(c *configs.Config) []api.BrokerConfig {
 	row("listeners", "listeners", kmsg.ConfigTypeList, listenerList(c, "://", func(l configs.Listener) string { return l.Bind }))
 	row("advertised.listeners", "listeners", kmsg.ConfigTypeList,
 		listenerList(c, "://", func(l configs.Listener) string { return l.Advertise }))
-	row("listener.security.protocol.map", "listeners", kmsg.ConfigTypeString,
-		listenerList(c, ":", func(configs.Listener) string { return "PLAINTEXT" }))
+	row("listener.security.protocol.map", "listeners", kmsg.ConfigTypeString, listenerList(c, ":", securityProtocol))
 	row("inter.broker.listener.name", "inter_broker_listener", kmsg.ConfigTypeString, strings.ToUpper(c.InterBrokerListener))
 	number("num.partitions", "topics.partitions", int64(c.Topics.Partitions))
 	number("default.replication.factor", "topics.replication", int64(c.Topics.Replication))
@@ -119,7 +125,36 @@ func brokerConfigRows(c *configs.Config) []api.BrokerConfig {
 	number("max.connections", "limits.connections_max", int64(c.Limits.ConnectionsMax))
 	long("connections.max.idle.ms", "limits.connections_max_idle", ms(c.Limits.ConnectionsMaxIdle))
 	long("queued.max.request.bytes", "limits.inflight_bytes", bytesOf(c.Limits.InflightBytes))
+	number(metadata.SettingMaxPartitions, "limits.partitions_max", int64(c.Limits.PartitionsMax))
+	row(metadata.SettingLogLevel, "log.level", kmsg.ConfigTypeString, c.Log.Level)
+	flag("allow.everyone.if.no.acl.found", "access.allow_everyone_if_no_acl_found", c.Access.AllowIfNoACL)
+
+	// Re-authentication is configured per listener. The broker-wide value is theirs if they agree, and else 0.
+	const reauth = "connections.max.reauth.ms"
+	var lifetimes []configs.Duration
+	for _, name := range slices.Sorted(maps.Keys(c.Listeners)) {
+		if login := c.Listeners[name].Login; len(login.Mechanisms) > 0 {
+			long("listener.name."+name+"."+reauth, "listeners", ms(login.Lifetime))
+			lifetimes = append(lifetimes, login.Lifetime)
+		}
+	}
+	if lifetimes = slices.Compact(lifetimes); len(lifetimes) != 1 {
+		lifetimes = []configs.Duration{0}
+	}
+	long(reauth, "listeners", ms(lifetimes[0]))
 	return out
+}
+
+// securityProtocol returns Kafka's name for a listener's encryption and authentication.
+func securityProtocol(l configs.Listener) string {
+	protocol := "PLAINTEXT"
+	if l.TLS.On() {
+		protocol = "SSL"
+	}
+	if len(l.Login.Mechanisms) > 0 {
+		return "SASL_" + protocol
+	}
+	return protocol
 }
 
 // listenerList writes a value of each listener as Kafka does: NAME, separator, value, joined by commas.

@@ -107,7 +107,8 @@ func (b *Broker) newHandlers() *api.Handlers {
 	handlers := api.New(api.Deps{
 		Node: api.Node{
 			ID: b.cfg.Node.ID, Rack: b.cfg.Node.Rack, Version: b.opt.Version, InterBrokerListener: b.cfg.InterBrokerListener,
-			BrokerConfigs: func() []api.BrokerConfig { return brokerConfigs(b.cfg) }, TopicDefaults: topicDefaults(b.cfg, b.defaults),
+			BrokerConfigs: b.staticConfigs, TopicDefaults: topicDefaults(b.cfg, b.defaults),
+			Logger: b.opt.LogLevel, MaxRequestBytes: b.cfg.Limits.RequestMaxBytes.Int64(),
 			MaxFetchBytes: maxFetchBytes, InternalRule: metadata.CommitRule(b.cfg.Topics.InternalCommitRule),
 			Logins: b.authPolicies(), Access: b.accessPolicy(),
 			GroupDefaults: groupDefaults(b.cfg), Dead: b.dead, DelayFetches: b.setDelay(), Facts: b.facts, Drain: b.setDrained,
@@ -287,7 +288,7 @@ func (b *Broker) openController() error {
 		SnapshotThreshold: c.Raft.SnapshotThreshold, SnapshotInterval: c.Raft.SnapshotInterval.Std(),
 		Voters: c.Raft.Voters, VoterReplaceAfter: c.Raft.VoterReplaceAfter.Std(),
 		SessionTimeout: c.Cluster.SessionTimeout.Std(), InterBrokerListener: c.InterBrokerListener, Peers: b.peers,
-		Unclean:      func(t *metadata.Topic) bool { return b.defaults.Effective(t).UncleanElection },
+		Unclean:      b.allowsUncleanElection,
 		InternalRule: metadata.CommitRule(b.cfg.Topics.InternalCommitRule),
 		Publish:      b.published, OnFatal: func(err error) { b.die(b.clusterError(err)) }, FreeReserve: b.dir.FreeReserve,
 		Directory: b.dir, OnDoubt: func(reason string) { b.startupBlocker.Store(&reason) },

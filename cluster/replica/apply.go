@@ -29,6 +29,11 @@ func (m *Manager) Apply(image *metadata.Image, delta metadata.Delta) error {
 	if delta.Full {
 		return m.reconcileAll(m.changedPartitions(old, image), image)
 	}
+	if !old.DynamicConfigs(m.opt.NodeID).SameTopicDefaults(image.DynamicConfigs(m.opt.NodeID)) {
+		for t := range image.Topics() {
+			m.reconfigure(t.ID, image)
+		}
+	}
 	for _, id := range delta.Topics {
 		m.reconfigure(id, image)
 	}
@@ -139,7 +144,7 @@ func (m *Manager) reconfigure(id record.TopicID, image *metadata.Image) {
 	if t == nil {
 		return
 	}
-	cfg, minAcks, throttled := m.opt.Config(t), topicMinAcks(t), m.throttled(t)
+	cfg, minAcks, throttled := m.topicConfig(t), topicMinAcks(t), m.throttled(t)
 	for _, rec := range t.Partitions {
 		if p := m.find(rec.ID); p != nil {
 			cfg.Disk = fromDisk(rec)
@@ -234,9 +239,15 @@ func (m *Manager) openReplica(t *metadata.Topic, rec *metadata.Partition) (*Part
 	return m.addPartition(t, rec.ID, log), nil
 }
 
+// topicConfig returns the log settings of t, a topic of the current image, with that image's dynamic defaults. A log is only opened
+// after Start has received an image, so retention never runs with a static default that a dynamic one overrides.
+func (m *Manager) topicConfig(t *metadata.Topic) logstore.LogConfig {
+	return m.opt.Config(m.image().DynamicConfigs(m.opt.NodeID).Inherit(t))
+}
+
 // config returns the log settings of a partition of t.
 func (m *Manager) config(t *metadata.Topic, rec *metadata.Partition) logstore.LogConfig {
-	c := m.opt.Config(t)
+	c := m.topicConfig(t)
 	c.Disk = fromDisk(rec)
 	return c
 }

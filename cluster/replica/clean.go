@@ -13,15 +13,27 @@ const cleanBurst = 10 * time.Millisecond
 
 // cleanLoop compacts logs one at a time, dirtiest first, and polls for more every CleanInterval.
 func (m *Manager) cleanLoop(ctx context.Context) {
-	rate := cleanRate{bytes: m.opt.CleanRate}
-	throttle := func(n int) error {
-		loop.Sleep(ctx, rate.wait(n, m.now()))
-		return ctx.Err()
-	}
+	var rate cleanRate
+	throttle := func(n int) error { return m.throttleCleaner(ctx, &rate, n) }
 	for loop.Sleep(ctx, m.opt.CleanInterval) {
 		for ctx.Err() == nil && m.cleanNext(throttle) != nil {
 		}
 	}
+}
+
+// cleanRatePoll is how often a waiting cleaner checks for a new rate, so that a mistakenly low one does not outlast its correction.
+const cleanRatePoll = 250 * time.Millisecond
+
+// throttleCleaner waits until n more bytes are within the compaction rate, or the rate changes.
+func (m *Manager) throttleCleaner(ctx context.Context, rate *cleanRate, n int) error {
+	if limit := m.compactionRate.Load(); limit != rate.bytes {
+		*rate = cleanRate{bytes: limit}
+	}
+	wait := rate.wait(n, m.now())
+	for wait > 0 && m.compactionRate.Load() == rate.bytes && loop.Sleep(ctx, min(wait, cleanRatePoll)) {
+		wait -= cleanRatePoll
+	}
+	return ctx.Err()
 }
 
 // cleanRate throttles compaction. Unused capacity does not accumulate.

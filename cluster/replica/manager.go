@@ -51,6 +51,7 @@ type Manager struct {
 	orphans  loop.Waker
 
 	sending, fetching throttle
+	compactionRate    atomic.Int64 // bytes per second; 0: no limit
 
 	launch func(f *fetcher) // starts a fetcher; tests drive the steps by hand
 	run    context.Context

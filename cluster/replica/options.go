@@ -45,7 +45,7 @@ type Options struct {
 	Controller Controller
 	// Dial opens a connection to a node's inter-node listener; ctx bounds the dial alone.
 	Dial func(ctx context.Context, node int32) (Conn, error)
-	// Config returns the log settings of a topic.
+	// Config returns the log settings of a topic, whose Configs include the dynamic defaults.
 	Config func(t *metadata.Topic) logstore.LogConfig
 
 	LagMax        time.Duration // 10 s: how long an in-sync replica may stay behind

@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"math"
 	"slices"
+	"strconv"
 	"sync"
 	"sync/atomic"
 	"time"
@@ -45,6 +47,12 @@ func (t *throttle) record(bytes int64, now time.Time) {
 func (m *Manager) setRates(image *metadata.Image) {
 	m.sending.limit.Store(image.Rate(m.opt.NodeID, metadata.SettingLeaderRate))
 	m.fetching.limit.Store(image.Rate(m.opt.NodeID, metadata.SettingFollowerRate))
+	rate := m.opt.CleanRate
+	value, _ := image.DynamicConfigs(m.opt.NodeID).Get(metadata.SettingCompactionRate)
+	if dynamic, err := strconv.ParseFloat(value, 64); err == nil { // an error means that it is not set
+		rate = int64(math.Ceil(min(dynamic, 1<<62))) // Kafka writes "no limit" as the largest double
+	}
+	m.compactionRate.Store(rate)
 }
 
 // throttledReplicas are the replicas of a topic on this node that its settings throttle.

@@ -55,6 +55,7 @@ var requiredOperations = map[string]struct{ topic, group, cluster string }{
 	"acl suggest":          {cluster: "describe"},
 	"acl add":              {cluster: "alter"},
 	"acl remove":           {cluster: "alter"},
+	"cluster config":       {cluster: "describe,alter-configs"},
 	"quota list":           {cluster: "describe-configs"},
 	"quota set":            {cluster: "alter-configs"},
 	"quota remove":         {cluster: "alter-configs"},

@@ -29,6 +29,7 @@ func TestEachRefusalNamesThePermissionsThatAreMissing(t *testing.T) {
 		"group describe billing", "group why billing", "group set billing consumer.session.timeout.ms=50000",
 		"group reset billing orders/0 --to end --yes",
 		"group delete billing --yes", "topic delete old --yes",
+		"cluster config log.level=info",
 		"user list", "user add carol --new-password-file " + n.password, "user remove carol --yes",
 		"acl list", "acl add --user x --operation read --topic t", "acl remove --user x --yes", "acl suggest",
 	} {

@@ -44,7 +44,7 @@ func referencePages(root *cobra.Command) (map[string]string, error) {
 	}
 	return map[string]string{
 		"settings.md": settingsPage(), "topic-settings.md": topicSettingsPage(), "commands.md": commandsPage(root), "errors.md": errorsPage(),
-		"metrics.md": metricsPage(metrics),
+		"metrics.md": metricsPage(metrics), "broker-configs.md": brokerConfigsPage(),
 	}, nil
 }
 
@@ -83,6 +83,27 @@ Set them with ` + "`cordwood topic create -c KEY=VALUE`" + ` or ` + "`cordwood t
 		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", s.Name, code(s.Default), cell(s.Documentation()))
 	}
 	b.WriteString("\nNext: [what each acknowledgement means](../guarantees.md).\n")
+	return b.String()
+}
+
+func brokerConfigsPage() string {
+	var b strings.Builder
+	b.WriteString(generatedHeader + "# Dynamic broker configs\n\n" +
+		"Set them with `cordwood cluster config`, or with any Kafka tool. They override the [node configuration](settings.md).\n\n" +
+		"| config | scope | meaning |\n|---|---|---|\n")
+	for _, s := range metadata.BrokerSettings() {
+		scope, meaning := "cluster or node", cell(s.Doc)
+		if s.ClusterWide {
+			scope = "cluster"
+		}
+		if s.Initial {
+			meaning = "`" + s.Topic + "` of new topics."
+		} else if s.Topic != "" {
+			meaning = "Default of `" + s.Topic + "`."
+		}
+		_, _ = fmt.Fprintf(&b, "| `%s` | %s | %s |\n", s.Name, scope, meaning)
+	}
+	b.WriteString("\nNext: [precedence and effects](../operate/configs.md), or the [topic configs](topic-settings.md).\n")
 	return b.String()
 }
 

@@ -21,7 +21,7 @@ func TestReferencePagesAreUpToDate(t *testing.T) {
 		require.NoError(t, err)
 		require.Equal(t, want, string(page), "%s is older than the code: run make reference", name)
 	}
-	require.Len(t, pages, 5)
+	require.Len(t, pages, 6)
 }
 
 // requireDocumented checks that the page of metrics tells the type and meaning of everything that a node reports.

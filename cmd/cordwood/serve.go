@@ -26,7 +26,7 @@ func newServeCommand(a *app) *cobra.Command {
 		Long: `Run a node until SIGTERM or SIGINT. The node then transfers its leaderships, completes in-flight requests,
 flushes its logs and exits. A second signal ends it at once.
 
-SIGHUP reloads certificates, secrets and log.level. Other settings need a restart.`,
+SIGHUP reloads certificates, secrets and log.level. Other settings need a restart, or cordwood cluster config.`,
 		Args: takes(0, 0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			cfg, sources, err := source.load(a)
@@ -45,7 +45,7 @@ SIGHUP reloads certificates, secrets and log.level. Other settings need a restar
 			if err := recordTranslation(sources, logger); err != nil {
 				return err
 			}
-			return serve(cmd.Context(), cfg, logger, reload)
+			return serve(cmd.Context(), cfg, logger, level, reload)
 		},
 	}
 	source.register(cmd)
@@ -64,10 +64,10 @@ func exitWithParent(fd int) {
 }
 
 // serve runs a node until ctx ends.
-func serve(ctx context.Context, cfg *configs.Config, logger *slog.Logger, reload <-chan struct{}) error {
+func serve(ctx context.Context, cfg *configs.Config, logger *slog.Logger, level *broker.LogLevel, reload <-chan struct{}) error {
 	logger.Info("cordwood starts", "version", buildVersion(), "node", cfg.Node.ID, "cluster", cfg.Cluster.Name, "dir", cfg.Node.DataDir)
 	applyMemoryLimit(cfg, containerMemory(), logger)
-	b, err := broker.New(broker.Options{Config: cfg, Version: buildVersion(), Logger: logger, Reload: reload})
+	b, err := broker.New(broker.Options{Config: cfg, Version: buildVersion(), Logger: logger, LogLevel: level, Reload: reload})
 	if err != nil {
 		return err
 	}
@@ -80,9 +80,8 @@ func serve(ctx context.Context, cfg *configs.Config, logger *slog.Logger, reload
 }
 
 // newLogger writes the node's own log: text on a terminal, one JSON object a line otherwise, unless configured.
-func newLogger(cfg configs.Log, out io.Writer) (*slog.Logger, *slog.LevelVar) {
-	level := new(slog.LevelVar)
-	_ = level.UnmarshalText([]byte(cfg.Level)) // checked by the configuration
+func newLogger(cfg configs.Log, out io.Writer) (*slog.Logger, *broker.LogLevel) {
+	level := broker.NewLogLevel(cfg.Level)
 	opt := &slog.HandlerOptions{Level: level, ReplaceAttr: readableDuration}
 	format := cfg.Format
 	if f, ok := out.(*os.File); format == "auto" {

@@ -8,6 +8,7 @@ import (
 	"sync"
 	"syscall"
 
+	"cordwood/cluster/broker"
 	"cordwood/configs"
 )
 
@@ -15,7 +16,7 @@ import (
 type reloader struct {
 	load    func() (*configs.Config, *configs.Sources, error)
 	started *configs.Sources // the settings that the node runs with
-	level   *slog.LevelVar
+	level   *broker.LogLevel
 	log     *slog.Logger
 }
 
@@ -49,13 +50,11 @@ func (r *reloader) watch() (reload <-chan struct{}, stop func()) {
 // reloadConfig applies log.level and names every other setting that has changed, since those need a restart.
 func (r *reloader) reloadConfig() {
 	cfg, sources, err := r.load()
-	if err == nil {
-		err = r.level.UnmarshalText([]byte(cfg.Log.Level))
-	}
 	if err != nil {
 		r.log.Error("configuration reload failed: keeping the current settings", "err", err)
 		return
 	}
+	r.level.SetStatic(cfg.Log.Level)
 	r.log.Info("log level reloaded", "logLevel", cfg.Log.Level)
 	for _, key := range sources.Differences(r.started) {
 		if key != "log.level" {

@@ -12,6 +12,9 @@ type BrokerConfigChange struct {
 	Broker int32             `json:"broker"`
 	Set    map[string]string `json:"set,omitempty"`
 	Remove []string          `json:"remove,omitempty"`
+	// StaticMinISR is the min.insync.replicas that topics revert to if the cluster-wide value is removed; 0 means DefaultMinISR. Since
+	// metadata level 10.
+	StaticMinISR int32 `json:"staticMinISR,omitempty"`
 }
 
 // AlterBrokerConfigs changes dynamic broker configs; each broker succeeds or fails independently. Since metadata level 5.
@@ -19,22 +22,6 @@ type AlterBrokerConfigs struct {
 	Brokers []BrokerConfigChange `json:"brokers"`
 	Request RequestID            `json:"request"`
 }
-
-// brokerSettingTable lists the dynamic broker configs. All others come from the configuration file.
-var brokerSettingTable = []Setting{
-	{Name: SettingFollowerRate, Type: TypeLong, Default: never, Honoured: true, min: 0, max: unbounded,
-		Doc: "Fetch rate limit, in bytes per second, for out-of-sync replicas listed in " + SettingFollowerThrottled + "."},
-	{Name: SettingLeaderRate, Type: TypeLong, Default: never, Honoured: true, min: 0, max: unbounded,
-		Doc: "Rate limit, in bytes per second, from leaders listed in " + SettingLeaderThrottled + " to out-of-sync followers."},
-	{Name: SettingMoveRate, Type: TypeLong, Default: never, Honoured: true, min: 0, max: unbounded,
-		Doc: "Bytes per second at which replicas move between log directories. A node has one directory, so none moves."},
-}
-
-// BrokerSettings returns the dynamic broker configs. The slice is shared and must not be changed.
-func BrokerSettings() []Setting { return brokerSettingTable }
-
-// LookupBrokerSetting returns the dynamic broker config with that name.
-func LookupBrokerSetting(name string) (*Setting, bool) { return find(brokerSettingTable, name) }
 
 // BrokerConfigs returns a broker's dynamic configs, or the cluster defaults for NoNode. The map must not be changed.
 func (i *Image) BrokerConfigs(id int32) map[string]string {
@@ -47,7 +34,14 @@ func (s *State) alterBrokerConfigs(c BrokerConfigChange) error {
 	if c.Broker != NoNode && s.head.Broker(c.Broker) == nil {
 		return reject(ErrBrokerNotRegistered, "node %d", c.Broker)
 	}
+	updates, err := s.planDefaultMinISR(&c)
+	if err != nil {
+		return err
+	}
 	alterConfigEntry(s.head.brokerConfigs, c.Broker, c.Set, c.Remove)
+	for _, u := range updates {
+		s.commitUpdate(u)
+	}
 	return nil
 }
 

@@ -49,7 +49,7 @@ var commandKinds = map[Kind]struct {
 	KindEnterJoint:         {1, QuorumLevel, func() Command { return new(EnterJoint) }},
 	KindFinishChange:       {1, QuorumLevel, func() Command { return new(FinishChange) }},
 	KindReportMissing:      {1, RecoveryLevel, func() Command { return new(ReportMissing) }},
-	KindAlterBrokerConfigs: {1, ThrottleLevel, func() Command { return new(AlterBrokerConfigs) }},
+	KindAlterBrokerConfigs: {2, ThrottleLevel, func() Command { return new(AlterBrokerConfigs) }},
 	KindAlterGroupConfigs:  {1, ConsumerGroupsLevel, func() Command { return new(AlterGroupConfigs) }},
 	KindAlterUsers:         {1, AccessLevel, func() Command { return new(AlterUsers) }},
 	KindAlterAccessRules:   {1, AccessLevel, func() Command { return new(AlterAccessRules) }},
@@ -79,6 +79,10 @@ func writtenVersion(cmd Command) uint16 {
 	switch cmd.Kind() {
 	case KindCreateTopics, KindAlterTopicConfigs:
 		if NeedsLevel(cmd) >= QuorumLevel {
+			return 2
+		}
+	case KindAlterBrokerConfigs:
+		if NeedsLevel(cmd) >= OperationsLevel {
 			return 2
 		}
 	}

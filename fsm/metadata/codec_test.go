@@ -173,6 +173,13 @@ func samples(level int32) []Command {
 		return accessSamples()
 	case TransactionsLevel:
 		return nil
+	case OperationsLevel:
+		return []Command{
+			&AlterBrokerConfigs{Brokers: []BrokerConfigChange{
+				{Broker: 2, Set: map[string]string{SettingLogLevel: "debug"}},
+				{Broker: NoNode, Remove: []string{SettingMinISR}, StaticMinISR: 2},
+			}, Request: RequestID{0xab}},
+		}
 	case MembershipLevel:
 		return []Command{&BanDirectories{Bans: []DirectoryBan{{DirectoryID: "d", Voter: true}, {DirectoryID: "e"}}}}
 	}

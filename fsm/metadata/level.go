@@ -46,6 +46,11 @@ func NeedsLevel(cmd Command) int32 {
 		for i := range c.Topics {
 			need = max(need, c.Topics[i].NeedsLevel())
 		}
+	case *AlterBrokerConfigs:
+		need = ThrottleLevel
+		for i := range c.Brokers {
+			need = max(need, c.Brokers[i].NeedsLevel())
+		}
 	default:
 		need = max(need, commandKinds[cmd.Kind()].level)
 	}
@@ -79,6 +84,18 @@ func (c *TopicConfigChange) NeedsLevel() int32 {
 		return QuorumLevel
 	}
 	return MinLevel
+}
+
+// NeedsLevel is the lowest metadata level at which such a change may be made.
+func (c *BrokerConfigChange) NeedsLevel() int32 {
+	if c.StaticMinISR != 0 {
+		return OperationsLevel
+	}
+	need := ThrottleLevel
+	for name := range c.Set {
+		need = max(need, BrokerSettingLevel(name))
+	}
+	return need
 }
 
 // compacts reports whether configs enable compaction.

@@ -1,6 +1,7 @@
 package metadata
 
 import (
+	"cmp"
 	"fmt"
 	"math"
 	"slices"
@@ -39,11 +40,21 @@ type Setting struct {
 	NoEffect string
 	Doc      string
 
+	// Topic is the topic config whose default a dynamic broker config holds, if any.
+	Topic string
+	// Initial: that default is stored with each new topic, so existing topics keep their value.
+	Initial bool
+	// ClusterWide: a dynamic broker config that cannot be set for one node.
+	ClusterWide bool
+
 	min, max float64                  // bounds of numbers, inclusive
 	allowed  []string                 // values of strings, elements of lists; nil allows any
 	aliases  map[string]string        // alternative spellings, mapped to canonical values
 	check    func(value string) error // additional validation
 }
+
+// BrokerName returns the name of the broker config that holds a topic config's default.
+func (s *Setting) BrokerName() string { return cmp.Or(s.Broker, s.Name) }
 
 // LookupSetting returns the setting of that name.
 func LookupSetting(name string) (*Setting, bool) {

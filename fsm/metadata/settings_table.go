@@ -132,9 +132,9 @@ var settingTable = []Setting{
 		Honoured: true, min: 0, max: unbounded,
 		Doc: "Minimum time in milliseconds that a record stays uncompacted."},
 	{Name: SettingMinISR, Type: TypeInt, Default: "1", Broker: "min.insync.replicas", Honoured: true, min: 1, max: unbounded,
-		Doc: "Minimum number of replicas that must have a record for it to commit; with fewer available, acks=all is rejected. A new topic " +
-			"gets topics.min_insync_replicas, capped at its replication factor. If that is 0 (the default), it gets a majority of its " +
-			"replicas (2 of 3, 3 of 5), or 1 with one or two replicas."},
+		Doc: "Minimum number of replicas that must have a record for it to commit; with fewer available, acks=all is rejected. The default " +
+			"is the cluster-wide min.insync.replicas, else topics.min_insync_replicas, capped at the replication factor. Without either " +
+			"it is a majority of the replicas (2 of 3, 3 of 5), or 1 with one or two replicas."},
 	{Name: "preallocate", Type: TypeBool, Default: "false", Broker: "log.preallocate",
 		NoEffect: "segment files grow as they are written",
 		Doc:      "Whether segment files are preallocated."},

@@ -29,6 +29,7 @@ func (s *State) createTopic(n NewTopic) error {
 		return err
 	}
 	template := Partition{Rule: n.Rule, Durability: n.Durability, Recovery: n.Recovery, MinISR: n.MinISR}
+	template.MinISR = s.currentMinISR(n.Name, n.Configs, factor, n.MinISR)
 	template.fillDefaults(factor)
 	if err := checkTemplate(&template, factor, n.Forced); err != nil {
 		return err

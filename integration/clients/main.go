@@ -133,6 +133,9 @@ func (opt options) table(ctx context.Context, seeds []string, cluster *harness.C
 			table.Tools = append(table.Tools, kafkaTools{opt.kafka}.transactions(ctx, seeds, cluster, opt.limit)...)
 		}
 	}
+	if strings.Contains(opt.tables, "tools") && opt.wanted("Kafka's tools") { // last on these nodes, because it restarts them
+		table.Tools = append(table.Tools, kafkaTools{opt.kafka}.brokerConfigs(ctx, seeds, cluster, opt.limit)...)
+	}
 	if strings.Contains(opt.tables, "logins") && opt.bootstrap == "" {
 		if err := opt.secured(ctx, table, dir); err != nil {
 			progress("logins: %v", err)

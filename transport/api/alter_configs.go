@@ -131,9 +131,11 @@ func (h *Handlers) alterConfigs(ctx context.Context, r *transport.Request, alter
 		switch a.kind {
 		case kmsg.ConfigResourceTypeBroker:
 			var change metadata.BrokerConfigChange
-			if change, a.err = planNodeAlteration(img, a); a.err == nil && len(change.Set)+len(change.Remove) > 0 {
+			if change, a.err = h.planNodeAlteration(img, a); a.err == nil && len(change.Set)+len(change.Remove) > 0 {
 				ofNodes, nodes.Brokers = append(ofNodes, i), append(nodes.Brokers, change)
 			}
+		case kmsg.ConfigResourceTypeBrokerLogger:
+			a.err = errLoggerRequest
 		case kmsg.ConfigResourceTypeGroupConfig:
 			var change metadata.GroupConfigChange
 			if change, a.err = h.planGroupAlteration(img, a); a.err == nil && len(change.Set)+len(change.Remove) > 0 {
@@ -249,7 +251,7 @@ func (h *Handlers) planAlteration(img *metadata.Image, a *alteration) (metadata.
 	case a.kind != kmsg.ConfigResourceTypeTopic:
 		return change, resourceUnknown(a.kind)
 	case a.name == "":
-		return change, apiErrorf(kerr.InvalidRequest, "defaults of topics are set in the configuration file")
+		return change, apiErrorf(kerr.InvalidRequest, "a topic name is required: defaults of topics are broker configs")
 	}
 	if err := a.checkEdits(); err != nil {
 		return change, err
@@ -259,6 +261,7 @@ func (h *Handlers) planAlteration(img *metadata.Image, a *alteration) (metadata.
 		return change, err
 	}
 	change.Topic = t.ID
+	dynamic := img.DynamicConfigs(metadata.NoNode).ForTopic(t.Name)
 	change.Set, change.Remove, err = a.changes(t.Configs, func(e edit) (string, error) { return h.acceptEdit(t, e) })
 	if err != nil {
 		return change, err
@@ -266,11 +269,11 @@ func (h *Handlers) planAlteration(img *metadata.Image, a *alteration) (metadata.
 	if err := h.checkInternalConfigs(t, &change); err != nil {
 		return change, err
 	}
-	h.restoreInitialConfigs(t, &change)
-	if err := h.checkConfigConsistency(metadata.Altered(t.Configs, change.Set, change.Remove)); err != nil {
+	h.restoreInitialConfigs(dynamic, t, &change)
+	if err := h.checkConfigConsistency(dynamic, metadata.Altered(t.Configs, change.Set, change.Remove)); err != nil {
 		return change, err
 	}
-	if err := h.alterPartitionConfigs(t, &change, a.forced); err != nil {
+	if err := h.alterPartitionConfigs(dynamic, t, &change, a.forced); err != nil {
 		return change, err
 	}
 	if err := checkTransactionLogConfigs(t, &change); err != nil {
@@ -285,24 +288,29 @@ func (h *Handlers) acceptEdit(t *metadata.Topic, e edit) (string, error) {
 	if !known {
 		return "", fmt.Errorf("%w: topics have no setting %q", metadata.ErrInvalidConfig, e.name)
 	}
-	value := *e.value
-	switch e.op {
-	case kmsg.IncrementalAlterConfigOpSet:
-	case kmsg.IncrementalAlterConfigOpAppend, kmsg.IncrementalAlterConfigOpSubtract:
-		if s.Type != metadata.TypeList {
-			return "", fmt.Errorf("%w: %s is not a list", metadata.ErrInvalidConfig, e.name)
-		}
-		present := metadata.SplitList(h.describeSetting(s, t.Configs, 0).value)
-		given := metadata.SplitList(value)
-		if e.op == kmsg.IncrementalAlterConfigOpAppend {
-			present = append(present, given...)
-		} else {
-			present = slices.DeleteFunc(present, func(v string) bool { return slices.Contains(given, v) })
-		}
-		value = strings.Join(metadata.SplitList(strings.Join(present, ",")), ",")
-	default:
-		return "", apiErrorf(kerr.InvalidRequest, "operation %d is unknown", int8(e.op))
+	// No list inherits a dynamic default.
+	value, err := e.applyTo(s, func() string { return h.describeSetting(s, t.Configs, metadata.DynamicConfigs{}, 0).value })
+	if err == nil {
+		_, err = s.Accept(value)
 	}
-	_, err := s.Accept(value)
 	return value, err
+}
+
+// applyTo returns the value that an edit other than a deletion gives to a config, without validating it. current is only called for lists.
+func (e edit) applyTo(s *metadata.Setting, current func() string) (string, error) {
+	switch {
+	case e.op == kmsg.IncrementalAlterConfigOpSet:
+		return *e.value, nil
+	case e.op != kmsg.IncrementalAlterConfigOpAppend && e.op != kmsg.IncrementalAlterConfigOpSubtract:
+		return "", apiErrorf(kerr.InvalidRequest, "operation %d is unknown", int8(e.op))
+	case s.Type != metadata.TypeList:
+		return "", fmt.Errorf("%w: %s is not a list", metadata.ErrInvalidConfig, e.name)
+	}
+	present, given := metadata.SplitList(current()), metadata.SplitList(*e.value)
+	if e.op == kmsg.IncrementalAlterConfigOpAppend {
+		present = append(present, given...)
+	} else {
+		present = slices.DeleteFunc(present, func(v string) bool { return slices.Contains(given, v) })
+	}
+	return strings.Join(metadata.SplitList(strings.Join(present, ",")), ","), nil
 }

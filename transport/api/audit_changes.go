@@ -189,11 +189,12 @@ func auditIncrementalAlterConfigs(a *audit) {
 		}
 		atRuntime := map[string]string{}
 		for _, c := range r.Configs {
-			if c.Name != metadata.NodeDrain && c.Name != metadata.DevFetchDelay || r.ResourceType != kmsg.ConfigResourceTypeBroker {
+			ofNode := r.ResourceType == kmsg.ConfigResourceTypeBroker && (c.Name == metadata.NodeDrain || c.Name == metadata.DevFetchDelay)
+			if !ofNode && r.ResourceType != kmsg.ConfigResourceTypeBrokerLogger {
 				continue
 			}
 			if atRuntime[c.Name] = "default"; c.Op == kmsg.IncrementalAlterConfigOpSet && c.Value != nil {
-				atRuntime[c.Name] = *c.Value // if accepted, it is a number or a boolean
+				atRuntime[c.Name] = *c.Value // if accepted, it is a number, a boolean or a log level
 			}
 		}
 		a.addConfigEvent(resource{r.ResourceType, r.ResourceName}, codes, atRuntime)
@@ -227,6 +228,8 @@ func (a *audit) addConfigEvent(r resource, codes map[resource]int16, atRuntime m
 			name = "all"
 		}
 		settings = func(img *metadata.Image) map[string]string { return img.BrokerConfigs(int32(id)) }
+	case kmsg.ConfigResourceTypeBrokerLogger:
+		kind, settings = typeNode, func(*metadata.Image) map[string]string { return nil }
 	default:
 		kind = strings.ToLower(r.kind.String())
 	}

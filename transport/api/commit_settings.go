@@ -89,13 +89,15 @@ func checkNewTopic(n *metadata.NewTopic, replicas int) error {
 }
 
 // alterPartitionConfigs copies the settings that are stored in the partition records to the change.
-func (h *Handlers) alterPartitionConfigs(t *metadata.Topic, change *metadata.TopicConfigChange, forced bool) error {
+func (h *Handlers) alterPartitionConfigs(
+	dynamic metadata.DynamicConfigs, t *metadata.Topic, change *metadata.TopicConfigChange, forced bool,
+) error {
 	defaults := h.Node.TopicDefaults.Settings.Effective(nil)
 	replicas := fewestReplicas(t)
 	for _, name := range change.Remove {
 		switch name {
 		case metadata.SettingMinISR:
-			change.MinISR = h.Node.TopicDefaults.Settings.MinISRFor(replicas)
+			change.MinISR = h.minISRFor(dynamic, replicas)
 		case metadata.SettingRecovery:
 			change.Recovery = defaults.Recovery
 		case metadata.SettingCommitRule:

@@ -215,7 +215,7 @@ func (h *Handlers) partitionsWanted(t *kmsg.CreateTopicsRequestTopic) int {
 	case len(t.ReplicaAssignment) > 0:
 		return len(t.ReplicaAssignment)
 	case t.NumPartitions == -1:
-		return int(h.Node.TopicDefaults.Partitions)
+		return int(h.defaultPartitions(h.Metadata.Image()))
 	default:
 		return int(max(0, t.NumPartitions))
 	}
@@ -246,24 +246,27 @@ func (h *Handlers) planTopic(r *transport.Request, img *metadata.Image, t reques
 	if img.Topic(name) != nil {
 		return n, fmt.Errorf("%w: %q", metadata.ErrTopicExists, name)
 	}
-	if err := h.applyConfigs(&n, t.Configs); err != nil {
+	dynamic := img.DynamicConfigs(metadata.NoNode)
+	if err := h.applyConfigs(dynamic, &n, t.Configs); err != nil {
 		return n, err
 	}
 	if err := h.assignReplicas(img, &n, t.CreateTopicsRequestTopic); err != nil {
 		return n, err
 	}
 	replicas := len(n.Assignment[0])
-	h.addInitialConfigs(&n, replicas)
+	h.addInitialConfigs(dynamic, &n, replicas)
 	if err := checkNewTopic(&n, replicas); err != nil {
 		return n, err
 	}
 	if n.MinISR == 0 {
-		n.MinISR = h.Node.TopicDefaults.Settings.MinISRFor(replicas)
+		n.MinISR = h.minISRFor(dynamic, replicas)
 	}
 	return n, metadata.CheckLevel(img.Level(), n.NeedsLevel())
 }
 
-func (h *Handlers) applyConfigs(n *metadata.NewTopic, configs []kmsg.CreateTopicsRequestTopicConfig) error {
+func (h *Handlers) applyConfigs(
+	dynamic metadata.DynamicConfigs, n *metadata.NewTopic, configs []kmsg.CreateTopicsRequestTopicConfig,
+) error {
 	n.Recovery = h.Node.TopicDefaults.Settings.Effective(nil).Recovery
 	for _, c := range configs {
 		if c.Value == nil {
@@ -279,12 +282,13 @@ func (h *Handlers) applyConfigs(n *metadata.NewTopic, configs []kmsg.CreateTopic
 		n.Configs[c.Name] = *c.Value
 		setPartitionConfig(n, c.Name, value)
 	}
-	return h.checkConfigConsistency(n.Configs)
+	return h.checkConfigConsistency(dynamic, n.Configs)
 }
 
 // checkConfigConsistency checks a topic's settings against each other.
-func (h *Handlers) checkConfigConsistency(configs map[string]string) error {
-	if c := h.Node.TopicDefaults.Settings.Effective(&metadata.Topic{Configs: configs}); c.MaxCompactionLagMS < c.MinCompactionLagMS {
+func (h *Handlers) checkConfigConsistency(dynamic metadata.DynamicConfigs, configs map[string]string) error {
+	c := h.Node.TopicDefaults.Settings.Effective(dynamic.Inherit(&metadata.Topic{Configs: configs}))
+	if c.MaxCompactionLagMS < c.MinCompactionLagMS {
 		return fmt.Errorf("%w: %s is %d, below %s, which is %d", metadata.ErrInvalidConfig,
 			metadata.SettingMaxCompactionLagMS, c.MaxCompactionLagMS, metadata.SettingMinCompactionLagMS, c.MinCompactionLagMS)
 	}
@@ -312,13 +316,13 @@ func (h *Handlers) assignReplicas(img *metadata.Image, n *metadata.NewTopic, t *
 	}
 	partitions, replication := t.NumPartitions, int(t.ReplicationFactor)
 	if partitions == -1 {
-		partitions = h.Node.TopicDefaults.Partitions
+		partitions = h.defaultPartitions(img)
 	}
 	if partitions <= 0 {
 		return fmt.Errorf("%w: %d; it must be at least 1, or -1 for the default", metadata.ErrInvalidPartitions, partitions)
 	}
 	if replication == -1 {
-		replication = min(int(h.Node.TopicDefaults.Replication), max(1, registeredBrokers(img)))
+		replication = h.defaultReplicationFactor(img)
 	}
 	placed, err := metadata.Place(img, int(partitions), replication, rand.Uint64())
 	n.Assignment = placed
@@ -360,9 +364,10 @@ func (h *Handlers) topicCreated(r *transport.Request, n *metadata.NewTopic) kmsg
 		return t
 	}
 	t.NumPartitions, t.ReplicationFactor = int32(len(n.Assignment)), int16(len(n.Assignment[0]))
-	minISR := h.Node.TopicDefaults.Settings.MinISRFor(len(n.Assignment[0]))
+	dynamic := h.Metadata.Image().DynamicConfigs(metadata.NoNode)
+	minISR := h.minISRFor(dynamic, len(n.Assignment[0]))
 	for _, s := range metadata.Settings() {
-		d := h.describeSetting(&s, n.Configs, minISR)
+		d := h.describeSetting(&s, n.Configs, dynamic, minISR)
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
 		c.Name, c.Source, c.Value = s.Name, int8(d.source), &d.value
 		if raw, own := n.Configs[s.Name]; own {

@@ -2,6 +2,7 @@ package api
 
 import (
 	"context"
+	"log/slog"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -143,19 +144,26 @@ type ProducerIDs interface {
 	Next(ctx context.Context) (int64, error)
 }
 
+// LoggerLevel is the level of a node's log.
+type LoggerLevel interface {
+	slog.Leveler
+	// Override sets a value of log.level until the node restarts; "" removes it.
+	Override(level string)
+}
+
 // Node is what the handlers know of the node they run on.
 type Node struct {
 	ID                  int32
 	Rack                string
 	Version             string
 	InterBrokerListener string
-	// BrokerConfigs is the effective configuration under Kafka's names, for DescribeConfigs of a broker.
+	// BrokerConfigs is the static configuration under Kafka's names, for DescribeConfigs of a broker.
 	BrokerConfigs func() []BrokerConfig
 	// Logins is the authentication policy of each listener, by name.
 	Logins map[string]LoginPolicy
 	// Access is the authorization policy.
 	Access AccessPolicy
-	// Defaults of topics.
+	// Static defaults of topics. Dynamic broker configs override them.
 	TopicDefaults TopicDefaults
 	// InitialTopicConfigs are defaults that are stored with each new topic, so that nodes with different configurations cannot
 	// disagree about them. Values are valid and canonical.
@@ -172,6 +180,10 @@ type Node struct {
 	Samples func(have dialect.SamplesWanted) dialect.Samples
 	// Drain turns draining on or off. A drained node leads no partitions until it restarts.
 	Drain func(on bool)
+	// Logger is the level of this node's log. May be nil.
+	Logger LoggerLevel
+	// MaxRequestBytes is the size limit of a request; 0 if unknown.
+	MaxRequestBytes int64
 	// MaxFetchBytes caps a response, as Kafka's fetch.max.bytes (55 MiB).
 	MaxFetchBytes int32
 	// MaxPartitions limits the replicas on any node that clients may create through this controller; 0 means no limit.

@@ -5,7 +5,6 @@ import (
 	"fmt"
 	"slices"
 	"strconv"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -95,17 +94,16 @@ func (h *Handlers) configsOf(img *metadata.Image, requested *kmsg.DescribeConfig
 		return h.topicConfigs(img, requested.ResourceName)
 	case kmsg.ConfigResourceTypeBroker:
 		if requested.ResourceName == "" { // cluster-wide dynamic defaults
-			isDynamicDefault := func(e *configEntry) bool { return e.source == kmsg.ConfigSourceDynamicDefaultBrokerConfig }
-			return h.brokerConfigs(img, metadata.NoNode, isDynamicDefault), nil
+			return h.describeClusterConfigs(img), nil
 		}
 		if err := h.checkLocalNodeID(requested.ResourceName); err != nil {
 			return nil, err
 		}
-		return h.brokerConfigs(img, h.Node.ID, func(*configEntry) bool { return true }), nil
+		return h.describeBroker(img), nil
 	case kmsg.ConfigResourceTypeGroupConfig:
 		return h.groupSettings(img, requested.ResourceName)
-	case kmsg.ConfigResourceTypeBrokerLogger: // log levels are set in the configuration file
-		return nil, h.checkLocalNodeID(requested.ResourceName)
+	case kmsg.ConfigResourceTypeBrokerLogger:
+		return h.loggers(requested.ResourceName)
 	default:
 		return nil, resourceUnknown(requested.ResourceType)
 	}
@@ -144,10 +142,11 @@ func (h *Handlers) topicConfigs(img *metadata.Image, name string) ([]configEntry
 	if err != nil {
 		return nil, err
 	}
-	minISR, own := h.defaultMinISR(t), recordSettings(t)
+	dynamic := img.DynamicConfigs(h.Node.ID).ForTopic(name)
+	minISR, own := h.defaultMinISR(dynamic, t), recordSettings(t)
 	var l []configEntry
 	for _, s := range metadata.Settings() {
-		d := h.describeSetting(&s, own, minISR)
+		d := h.describeSetting(&s, own, dynamic, minISR)
 		e := configEntry{name: s.Name, doc: s.Documentation(), kind: kmsg.ConfigType(s.Type), describedSetting: d}
 		if d.source == kmsg.ConfigSourceDynamicTopicConfig && d.value != s.Default {
 			e.noEffect = s.NoEffect
@@ -158,55 +157,12 @@ func (h *Handlers) topicConfigs(img *metadata.Image, name string) ([]configEntry
 }
 
 // defaultMinISR is min.insync.replicas of a topic where it does not set it.
-func (h *Handlers) defaultMinISR(t *metadata.Topic) int32 {
+func (h *Handlers) defaultMinISR(dynamic metadata.DynamicConfigs, t *metadata.Topic) int32 {
 	if len(t.Partitions) == 0 {
-		return h.Node.TopicDefaults.Settings.MinISRFor(1)
+		return h.minISRFor(dynamic, 1)
 	}
 	if _, own := t.Configs[metadata.SettingMinISR]; !own {
 		return t.Partitions[0].MinISR
 	}
-	return h.Node.TopicDefaults.Settings.MinISRFor(len(t.Partitions[0].Replicas))
-}
-
-// brokerConfigs returns this node's settings under Kafka's names, with the defaults of topics. They are read-only, since a node is
-// configured by its file, except for the few that change while it runs: of these it returns what is set on node.
-func (h *Handlers) brokerConfigs(img *metadata.Image, node int32, keep func(*configEntry) bool) []configEntry {
-	replicas := min(int(h.Node.TopicDefaults.Replication), max(1, registeredBrokers(img)))
-	byName := map[string]configEntry{}
-	for _, s := range metadata.Settings() {
-		if s.Broker == "" {
-			continue
-		}
-		e := configEntry{name: s.Broker, doc: s.Documentation(), kind: kmsg.ConfigType(s.Type), readOnly: true}
-		e.value, e.source = s.Default, kmsg.ConfigSourceDefaultConfig
-		e.synonyms = h.clusterSetting(&s, h.Node.TopicDefaults.Settings.MinISRFor(replicas))
-		if value, ok := h.Node.InitialTopicConfigs[s.Name]; ok {
-			e.synonyms = []synonym{{s.Broker, value, kmsg.ConfigSourceStaticBrokerConfig}, {s.Broker, s.Default, kmsg.ConfigSourceDefaultConfig}}
-		}
-		if len(e.synonyms) > 0 {
-			e.value, e.source = e.synonyms[0].value, e.synonyms[0].source
-		}
-		byName[e.name] = e
-	}
-	if h.Node.BrokerConfigs != nil {
-		for _, c := range h.Node.BrokerConfigs() {
-			e := configEntry{name: c.Name, doc: c.Doc, kind: c.Type, readOnly: true, sensitive: c.Sensitive}
-			e.value, e.source = c.Value, kmsg.ConfigSource(c.Source)
-			e.synonyms = []synonym{{c.Name, c.Value, e.source}}
-			if _, known := byName[e.name]; !known {
-				byName[e.name] = e
-			}
-		}
-	}
-	for _, e := range nodeSettings(img, node) {
-		byName[e.name] = e
-	}
-	var l []configEntry
-	for _, e := range byName {
-		if keep(&e) {
-			l = append(l, e)
-		}
-	}
-	slices.SortFunc(l, func(a, b configEntry) int { return strings.Compare(a.name, b.name) })
-	return l
+	return h.minISRFor(dynamic, len(t.Partitions[0].Replicas))
 }

@@ -34,7 +34,7 @@ func TestDelaysReplicationOnlyInDevMode(t *testing.T) {
 	require.EqualValues(t, 40, ask("1", metadata.DevFetchDelay, "60000").ErrorCode)
 	require.EqualValues(t, 40, ask("1", metadata.DevFetchDelay, "-1").ErrorCode)
 	require.EqualValues(t, 42, ask("2", metadata.DevFetchDelay, "1").ErrorCode, "of another node")
-	require.EqualValues(t, 42, ask("1", "log.retention.ms", "1").ErrorCode, "any other setting")
+	require.EqualValues(t, 42, ask("1", "log.dirs", "1").ErrorCode, "any other setting")
 	require.Equal(t, 40*time.Millisecond, delayed)
 	require.Zero(t, ask("1", metadata.DevFetchDelay, "0").ErrorCode)
 	require.Zero(t, delayed)

@@ -24,9 +24,10 @@ func checkNotInternal(name, change string) error {
 // Restating the current value is no change. The cleanup policy may never fall back to the node's default, which can change later.
 func (h *Handlers) checkInternalConfigs(t *metadata.Topic, c *metadata.TopicConfigChange) error {
 	altered := metadata.Altered(t.Configs, c.Set, c.Remove)
+	var none metadata.DynamicConfigs // internal topics inherit none
 	for _, name := range []string{metadata.SettingCleanupPolicy, metadata.SettingCompressionType} {
 		s, _ := metadata.LookupSetting(name)
-		changed := h.describeSetting(s, t.Configs, 0).value != h.describeSetting(s, altered, 0).value
+		changed := h.describeSetting(s, t.Configs, none, 0).value != h.describeSetting(s, altered, none, 0).value
 		if changed || name == metadata.SettingCleanupPolicy && slices.Contains(c.Remove, name) {
 			return checkNotInternal(t.Name, "change the "+name+" of")
 		}

@@ -92,10 +92,10 @@ func metadataErrorResponse(req *kmsg.MetadataRequest, err *kerr.Error) *kmsg.Met
 
 // autoCreated returns the missing topics that the request creates.
 func (h *Handlers) autoCreated(r *transport.Request, req *kmsg.MetadataRequest) []string {
-	if !h.Node.TopicDefaults.AutoCreate || req.Version >= 4 && !req.AllowAutoTopicCreation || usesTopicIDs(req) {
+	img := h.Metadata.Image()
+	if !h.autoCreatesTopics(img) || req.Version >= 4 && !req.AllowAutoTopicCreation || usesTopicIDs(req) {
 		return nil
 	}
-	img := h.Metadata.Image()
 	var missing []string
 	for i := range req.Topics {
 		// Internal topics must not be auto-created with ordinary defaults (redpanda#31213).

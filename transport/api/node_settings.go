@@ -14,13 +14,15 @@ type runtimeSetting struct {
 	read func(value string) (apply func(), err error)
 }
 
-// runtimeChange returns the setting that a request changes, nil if it changes anything else: alterConfigs handles that, and
-// rejects it for a node.
+// runtimeChange returns the setting that a request changes, nil if it changes anything else: alterConfigs handles that.
 func (h *Handlers) runtimeChange(requested []alteration) *runtimeSetting {
-	if len(requested) != 1 || requested[0].kind != kmsg.ConfigResourceTypeBroker || len(requested[0].edits) != 1 {
+	if len(requested) != 1 || len(requested[0].edits) != 1 {
 		return nil
 	}
-	switch name := requested[0].edits[0].name; {
+	switch kind, name := requested[0].kind, requested[0].edits[0].name; {
+	case kind == kmsg.ConfigResourceTypeBrokerLogger && h.Node.Logger != nil:
+		return h.loggerSetting(name)
+	case kind != kmsg.ConfigResourceTypeBroker:
 	case name == metadata.NodeDrain && h.Node.Drain != nil:
 		return &runtimeSetting{"false", h.drain}
 	case name == metadata.DevFetchDelay:

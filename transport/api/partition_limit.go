@@ -13,7 +13,7 @@ import (
 	"cordwood/logstore/record"
 )
 
-// partitionLimit enforces Node.MaxPartitions on the controller, before a command is proposed. The state machine does not know the
+// partitionLimit enforces limits.partitions_max on the controller, before a command is proposed. The state machine does not check the
 // limit, so lowering it never affects existing partitions.
 type partitionLimit struct {
 	mu       sync.Mutex                // a leaf lock
@@ -59,14 +59,15 @@ func (r *reservation) add(ctx context.Context, topic string, first record.Partit
 }
 
 func (r *reservation) tryAdd(first record.PartitionID, added map[int32]int) error {
-	l, limit := &r.h.partitionLimit, r.h.Node.MaxPartitions
-	if limit == 0 {
-		return nil
-	}
+	l := &r.h.partitionLimit
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	img := r.h.Metadata.Image() // under mu: an older image could lack the partitions of a released reservation
 	for _, node := range slices.Sorted(maps.Keys(added)) {
+		limit := img.DynamicConfigs(node).Int(metadata.SettingMaxPartitions, r.h.Node.MaxPartitions)
+		if limit == 0 {
+			continue
+		}
 		held := img.ReplicaCountOf(node) + r.total[node]
 		if held+added[node]+r.reservedByOthers(node) > limit { // the exact count visits every reserved topic
 			held += r.pendingInOthers(img, node, first)

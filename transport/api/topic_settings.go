@@ -23,7 +23,9 @@ type synonym struct {
 
 // describeSetting describes a setting of a topic that has these settings of its own. minISR is min.insync.replicas for a topic
 // that does not set it.
-func (h *Handlers) describeSetting(s *metadata.Setting, own map[string]string, minISR int32) describedSetting {
+func (h *Handlers) describeSetting(
+	s *metadata.Setting, own map[string]string, dynamic metadata.DynamicConfigs, minISR int32,
+) describedSetting {
 	var l []synonym
 	if raw, ok := own[s.Name]; ok {
 		value, err := s.Parse(raw)
@@ -32,7 +34,7 @@ func (h *Handlers) describeSetting(s *metadata.Setting, own map[string]string, m
 		}
 		l = append(l, synonym{s.Name, value, kmsg.ConfigSourceDynamicTopicConfig})
 	}
-	l = append(l, h.clusterSetting(s, minISR)...)
+	l = append(l, h.clusterSetting(s, dynamic, minISR)...)
 	d := describedSetting{value: s.Default, source: kmsg.ConfigSourceDefaultConfig, synonyms: l}
 	if len(l) > 0 {
 		d.value, d.source = l[0].value, l[0].source
@@ -40,14 +42,14 @@ func (h *Handlers) describeSetting(s *metadata.Setting, own map[string]string, m
 	return d
 }
 
-// clusterSetting returns a topic config's fallbacks: the cluster default, then the built-in one. Unless configured, min.insync.replicas is
-// derived from the replication factor. It is then reported as a dynamic broker default, so that clients do not mistake it for a topic
-// override.
-func (h *Handlers) clusterSetting(s *metadata.Setting, minISR int32) []synonym {
-	var l []synonym
-	name := s.Broker
-	if name == "" {
-		name = s.Name
+// clusterSetting returns a topic config's fallbacks: the dynamic defaults that existing topics inherit, the static one, the built-in one.
+// min.insync.replicas depends on the replication factor. It is reported as a dynamic broker default even if it is derived, so that clients
+// do not mistake it for a topic override.
+func (h *Handlers) clusterSetting(s *metadata.Setting, dynamic metadata.DynamicConfigs, minISR int32) []synonym {
+	name := s.BrokerName()
+	l := dynamicSynonyms(dynamic, name)
+	if b, ok := metadata.LookupBrokerSetting(name); !ok || b.Initial || s.Name == metadata.SettingMinISR {
+		l = nil
 	}
 	if value, ok := h.Node.TopicDefaults.Settings.Override(s.Name); ok {
 		l = append(l, synonym{name, value, kmsg.ConfigSourceStaticBrokerConfig})
