@@ -202,6 +202,8 @@ type Replication struct {
 	LagTimeMax    Duration `key:"lag_time_max" default:"10s" unit:"duration"`
 	FetchWaitMax  Duration `key:"fetch_wait_max" default:"500ms" unit:"duration"`
 	FetchMaxBytes ByteSize `key:"fetch_max_bytes" default:"10MiB" unit:"size"`
+
+	ReplicaSelector string `key:"replica_selector" default:"leader" choices:"leader rack"`
 }
 
 // Groups is about consumer groups.

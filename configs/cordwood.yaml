@@ -261,6 +261,9 @@ replication:
   fetch_wait_max: 500ms
   # Maximum size of a follower's fetch response.
   fetch_max_bytes: 10MiB
+  # Which replica serves a consumer: leader, or rack for an in-sync replica whose node.rack equals the consumer's client.rack (KIP-392).
+  # Set it on every node.
+  replica_selector: leader
 
 # Consumer groups.
 groups:

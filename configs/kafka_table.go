@@ -59,6 +59,7 @@ var kafkaMappings = []kafkaMapping{
 	{"replica.lag.time.max.ms", "replication.lag_time_max"},
 	{"replica.fetch.wait.max.ms", "replication.fetch_wait_max"},
 	{"replica.fetch.response.max.bytes", "replication.fetch_max_bytes"},
+	{"replica.selector.class", "replication.replica_selector"},
 
 	{"group.initial.rebalance.delay.ms", "groups.initial_rebalance_delay"},
 	{"group.min.session.timeout.ms", "groups.session_timeout_min"},

@@ -88,12 +88,14 @@ func TestTranslatesKafkaValues(t *testing.T) {
 		"invalid":        {env: "KAFKA_LOG_RETENTION_HOURS=1d", fault: `KAFKA_LOG_RETENTION_HOURS: "1d" is not a whole number`},
 		"out of range":   {env: "KAFKA_NUM_PARTITIONS=0", fault: "KAFKA_NUM_PARTITIONS: topics.partitions: 0 is not between"},
 		"mounted file":   {files: "/mnt/shared/config/server.properties=num.partitions=5", want: "topics.partitions=5"},
+		"rack selector":  {env: "KAFKA_REPLICA_SELECTOR_CLASS=" + rackAwareSelector, want: "replication.replica_selector=rack"},
+		"own selector":   {env: "KAFKA_REPLICA_SELECTOR_CLASS=com.example.Near", fault: `"com.example.Near" cannot be loaded`},
 	})
 	_, defaults := Defaults()
 	for _, m := range kafkaMappings {
 		require.Equal(t, m.key, defaults.Of(m.key).Key.Name)
 		_, err := m.convert("1")
-		require.NoError(t, err, m.property)
+		require.Equal(t, m.property == "replica.selector.class", err != nil, "%s: %v", m.property, err)
 	}
 }
 

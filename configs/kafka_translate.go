@@ -108,6 +108,11 @@ func (m kafkaMapping) convert(value string) (string, error) {
 			return "", errors.New("a node has exactly one data directory; list one, or set " + keyAndVariable(keyDataDir))
 		}
 		return dirs[0], nil
+	case m.key == "replication.replica_selector":
+		if value != rackAwareSelector {
+			return "", fmt.Errorf("%q cannot be loaded; the only supported class is %s", value, rackAwareSelector)
+		}
+		return "rack", nil
 	case m.key == "storage.compaction_rate":
 		if rate, err := strconv.ParseFloat(value, 64); err == nil && rate >= math.MaxInt64 {
 			return "0", nil

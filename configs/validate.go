@@ -261,6 +261,7 @@ func (c *checker) topics() {
 			r.LagTimeMax, r.FetchWaitMax)
 	}
 	c.between("replication.fetch_max_bytes", int64(r.FetchMaxBytes), 1<<10, math.MaxInt32)
+	c.oneOf("replication.replica_selector", r.ReplicaSelector, "leader", "rack")
 }
 
 // topicConfigs applies the bounds of the topic configs to their defaults.

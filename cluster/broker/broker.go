@@ -358,7 +358,13 @@ func (b *Broker) drain() {
 		b.session.awaitNextController(next)
 	}
 	b.log.Info("leadership transferred", "took", time.Since(began).Round(time.Millisecond))
+	if b.cfg.Replication.FollowerReads() {
+		loop.Sleep(ctx, redirectGrace)
+	}
 }
+
+// redirectGrace lets a stopping node redirect the consumers that it serves as a follower. franz-go does not leave one that is down.
+const redirectGrace = time.Second
 
 // close stops all components in reverse start order, skipping those that a failed start did not reach.
 func (b *Broker) close(clean bool) error {

@@ -117,6 +117,7 @@ func brokerConfigRows(c *configs.Config) []api.BrokerConfig {
 	long("replica.lag.time.max.ms", "replication.lag_time_max", ms(c.Replication.LagTimeMax))
 	millis("replica.fetch.wait.max.ms", "replication.fetch_wait_max", c.Replication.FetchWaitMax)
 	number("replica.fetch.response.max.bytes", "replication.fetch_max_bytes", c.Replication.FetchMaxBytes.Int64())
+	row("replica.selector.class", "replication.replica_selector", kmsg.ConfigTypeString, c.Replication.SelectorClass())
 	millis("broker.session.timeout.ms", "cluster.session_timeout", c.Cluster.SessionTimeout)
 	millis("broker.heartbeat.interval.ms", "cluster.heartbeat_interval", c.Cluster.HeartbeatInterval)
 	millis("transaction.max.timeout.ms", "transactions.timeout_max", c.Transactions.TimeoutMax)

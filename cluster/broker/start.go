@@ -305,6 +305,7 @@ func (b *Broker) openReplicas() error {
 		LagMax: c.LagTimeMax.Std(), FetchWaitMax: c.FetchWaitMax.Std(), FetchMaxBytes: int32(min(c.FetchMaxBytes.Int64(), maxFetchBytes)),
 		Logger: b.log.With("component", "replica"), Registerer: b.registry, Delay: b.delay(), Sure: b.holdsLeaderLease,
 		OnLeadership: b.onLeadership, CleanInterval: b.cfg.Storage.CompactionInterval.Std(), CleanRate: b.cfg.Storage.CompactionRate.Int64(),
+		FollowerReads: c.FollowerReads(),
 	})
 	return err
 }

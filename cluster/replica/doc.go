@@ -22,6 +22,9 @@
 // partition has data (Partition.Serve, serve.go). The other end is the fetcher (fetcher.go), one for each leader node: it builds
 // requests (Partition.Next) and passes responses to Partition.Answer (follow.go).
 //
+// With Options.FollowerReads a leader redirects a consumer to a follower in its rack, which serves it through the same read, or redirects
+// it back (follower_reads.go).
+//
 // # The path of a change of metadata
 //
 // Manager.Apply (apply.go) creates and deletes replicas and calls Partition.View (partition.go), which changes the role. Transient

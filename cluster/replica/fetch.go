@@ -46,6 +46,9 @@ func (c *consumerFetch) Wait(ctx context.Context) partition.FetchResult {
 	}
 	c.m.counts.read.Add(c.bytes)
 	c.countByTopic()
+	if c.req.Rack != "" {
+		c.m.countFollowerReads(c.results)
+	}
 	return partition.FetchResult{Answers: c.results}
 }
 
@@ -70,9 +73,18 @@ func (c *consumerFetch) await(ctx context.Context) {
 	}()
 	timer := time.NewTimer(time.Until(c.deadline))
 	defer timer.Stop()
-	for !c.read(false) {
+	var recheck <-chan time.Time
+	if c.req.Rack != "" && c.m.followerReads() {
+		ticker := time.NewTicker(followerRecheck)
+		defer ticker.Stop()
+		recheck = ticker.C
+	}
+	for all := false; !c.read(all); {
 		select {
 		case <-w:
+			all = false
+		case <-recheck:
+			all = true
 		case <-timer.C:
 			c.read(true) // a new log start offset wakes nobody
 			return
@@ -106,6 +118,9 @@ func (c *consumerFetch) read(all bool) (enough bool) {
 			setFetchError(a, err)
 			a.Leader, a.LeaderEpoch, urgent = leader, epoch, true
 		}
+		if a.Err != nil && c.req.Rack != "" {
+			c.m.redirectToLeader(q, a)
+		}
 		a.ID = q.ID
 		c.bytes += n
 		enough = enough || urgent
@@ -124,7 +139,11 @@ func (p *Partition) read(
 	req *partition.FetchRequest, q *partition.FetchPartition, remaining int64, first bool, a *partition.FetchPartitionResult,
 ) (n int64, now bool) {
 	leader := p.validateFetch(q, req.Committed, a)
-	if leader == nil {
+	var follower *partition.Follower
+	if req.Rack != "" && errors.Is(a.Err, partition.ErrNotLeader) {
+		follower = p.validateFollowerRead(req, q, a)
+	}
+	if leader == nil && follower == nil || leader != nil && req.Rack != "" && p.redirectToFollower(leader, req, q, a) {
 		return 0, true
 	}
 	bound := a.HighWatermark
@@ -152,7 +171,7 @@ func (p *Partition) read(
 	if err != nil {
 		p.readFailed(err)
 	}
-	if p.deposed(leader) { // the read may reflect another leader's log
+	if p.deposed(leader) || follower != nil && !p.followerReadValid(follower, err) { // the read may reflect another leader's log
 		if err == nil {
 			release(info.Spans)
 		}

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -33,6 +34,9 @@ type fetcher struct {
 	cancel context.CancelFunc
 	woken  loop.Waker
 
+	created   time.Time
+	responded atomic.Int64 // newest response, nanoseconds since created
+
 	// mu is a leaf lock.
 	mu        sync.Mutex
 	parts     map[record.PartitionID]*fetchedPartition
@@ -53,7 +57,7 @@ type fetchedPartition struct {
 }
 
 func newFetcher(m *Manager, leader int32) *fetcher {
-	return &fetcher{m: m, leader: leader, woken: loop.NewWaker(), parts: make(map[record.PartitionID]*fetchedPartition)}
+	return &fetcher{m: m, leader: leader, woken: loop.NewWaker(), created: m.now(), parts: make(map[record.PartitionID]*fetchedPartition)}
 }
 
 // add starts to fetch p, or resends its position after its record changed.
@@ -221,6 +225,7 @@ func (f *fetcher) handleSmall(s *session, seq int64, resp *kmsg.FetchResponse, n
 			}
 		}
 	}
+	f.responded.Store(int64(now.Sub(f.created)))
 	return large, nil
 }
 

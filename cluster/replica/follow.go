@@ -32,6 +32,7 @@ func (p *Partition) Next(leader int32, seq int64, maxBytes int32) (fp partition.
 		MaxBytes:           maxBytes,
 		Cleaned:            own.Cleaned,
 		Gone:               own.Gone,
+		ServesConsumers:    p.node.followerReads() && !p.fetch.unreadable,
 	}, true
 }
 
@@ -70,6 +71,9 @@ func (p *Partition) Answer(seq int64, a partition.FollowerResponse, batches []by
 	if j.Action != partition.ActAppend || len(batches) > 0 {
 		p.fetch.valid = false
 	}
+	if p.node.followerReads() {
+		p.setFollower(partition.NextFollower(p.fetch.follower, j.Action, a, len(batches) > 0, p.log, p.node.now()))
+	}
 	p.mu.Unlock()
 
 	switch j.Action {
@@ -100,6 +104,9 @@ func (p *Partition) Answer(seq int64, a partition.FollowerResponse, batches []by
 	// Batches before a rejected one were appended and count.
 	hw, start := a.Advance(p.log)
 	p.mu.Lock()
+	if p.fetch.follower != nil && hw > p.log.HighWatermark() {
+		p.notifyReaders() // they need mu, so they see the new value
+	}
 	p.log.SetHighWatermark(hw)
 	p.mu.Unlock()
 	if err == nil && start > p.log.StartOffset() {
@@ -182,5 +189,6 @@ func (p *Partition) Refused(seq int64) (again bool, retries int) {
 	}
 	p.fetch.valid = false
 	p.fetch.retries++
+	p.setFollower(nil)
 	return true, p.fetch.retries
 }

@@ -68,7 +68,7 @@ func newLiveOn(t testing.TB, disk func() vfs.FS, opt func(*Options), nodes ...in
 		s := dir.Session()
 		r := c.do(&metadata.RegisterBroker{Broker: metadata.Broker{ID: id, DirectoryID: s.DirectoryID, Incarnation: s.Incarnation,
 			Listeners: map[string]metadata.Endpoint{"l": {Host: "h",
-				Port: 1}}, MinLevel: 1, MaxLevel: metadata.QuorumLevel, Version: "v"}, BootOK: true})
+				Port: 1}}, MinLevel: 1, MaxLevel: metadata.QuorumLevel, Version: "v", Rack: fmt.Sprint("rack", id)}, BootOK: true})
 		n := &liveNode{c: c, id: id, be: r.Epoch, deltas: make(chan metadata.Delta, 1000), stop: make(chan struct{}), down: make(chan struct{})}
 		o := Options{NodeID: id, Dir: dir, Controller: n, Dial: n.dial, Registerer: prometheus.NewRegistry(), Logger: logOnFailure(t, id),
 			Config: func(*metadata.Topic) logstore.LogConfig {

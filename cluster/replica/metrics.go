@@ -21,6 +21,9 @@ type counts struct {
 	shrinks          atomic.Int64 // ISR changes of partitions led here
 	expands          atomic.Int64
 
+	followerBytes                          atomic.Int64 // served to consumers by followers
+	redirectsToFollower, redirectsToLeader atomic.Int64
+
 	written, read atomic.Int64 // bytes of producers and consumers since the last call of Traffic
 }
 
@@ -51,6 +54,7 @@ type collector struct {
 	truncated, isrChanges, dropped, storageFree, storageOffline, clockHeld *prometheus.Desc
 	raised, wouldBe, completedBy, unmeasured                               *prometheus.Desc
 	compactions, compacted, uncleanable, throttled                         *prometheus.Desc
+	followerBytes, redirects                                               *prometheus.Desc
 	stable, txnProducer, txnAge, txnAgeMax                                 *prometheus.Desc
 	damaged, missing, storageTotal                                         *prometheus.Desc
 	bytesIn, recordsIn, bytesOut, recordsOut, topicSize                    *prometheus.Desc
@@ -98,6 +102,8 @@ func newCollector(m *Manager) *collector {
 		compacted:      d("compacted_bytes_total", "Bytes of logs before and after these were compacted.", "state"),
 		uncleanable:    d("uncleanable_replicas", "Replicas of compacted topics on this node whose last pass failed; the log names them."),
 		throttled:      d("throttled_replication_bytes_total", "Bytes of throttled replicas sent (role=leader) and fetched (follower).", "role"),
+		followerBytes:  d("follower_read_bytes_total", "Bytes of records that this node served to consumers as a follower."),
+		redirects:      d("read_replica_redirects_total", "Redirects of a consumer's partition to a follower, or back to the leader.", "to"),
 		storageOffline: d("storage_state", "State of the log directory: 0 online, 1 full, 2 offline.", "dir"),
 		storageTotal:   d("storage_total_bytes", "Size of the log directory's file system.", "dir"),
 		damaged:        d("replicas_damaged", "Replicas on this node that are corrupt and wait for their repair."),
@@ -148,6 +154,9 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	count(c.isrChanges, n.expands.Load(), "expand")
 	count(c.throttled, c.m.sending.bytes.Load(), "leader")
 	count(c.throttled, c.m.fetching.bytes.Load(), "follower")
+	count(c.redirects, n.redirectsToFollower.Load(), "follower")
+	count(c.redirects, n.redirectsToLeader.Load(), "leader")
+	ch <- prometheus.MustNewConstMetric(c.followerBytes, prometheus.CounterValue, float64(n.followerBytes.Load()))
 	c.directories(gauge)
 	done := c.m.opt.Dir.CleanCounts()
 	ch <- prometheus.MustNewConstMetric(c.compactions, prometheus.CounterValue, float64(done.Passes))

@@ -55,6 +55,8 @@ type Options struct {
 	Workers       int           // 4: logs opened and created at the same time
 	CleanInterval time.Duration // 15 s: between scans for a log to compact
 	CleanRate     int64         // bytes per second that compaction may read and write; 0: no limit
+	// FollowerReads lets consumers fetch from a follower in their rack (KIP-392). The leader and the follower must both enable it.
+	FollowerReads bool
 	// Delay is how long this node waits before it handles a fetch response, for tests of slow replicas. nil: not at all.
 	Delay func() time.Duration
 	// Sure reports whether this node holds the leader lease: it led the partition in that epoch at the last heartbeat response, and its

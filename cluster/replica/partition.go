@@ -26,6 +26,9 @@ type node interface {
 	// sessionExpired and followerSilence determine whether a leader is isolated; see Manager.SetSessionExpired.
 	sessionExpired() bool
 	followerSilence() time.Duration
+	// followerReads reports Options.FollowerReads; lastResponse returns when a leader last responded to a fetch.
+	followerReads() bool
+	lastResponse(leader int32) time.Time
 	// propose, certify, finish and ready queue a message to the controller.
 	propose(c *metadata.PartitionChange)
 	certify(c metadata.Certification)
@@ -118,9 +121,12 @@ type fetchState struct {
 	req          partition.FollowerRequest
 	seq          int64 // sequence number of req; older responses are dropped
 	valid        bool  // req is in flight
+	unreadable   bool  // a read for a consumer failed, so the replica is no read replica in this leader epoch
 	sentLogStart int64 // log start in that request
 	acked        int64 // position sent with that request or later
 	retries      int
+
+	follower *partition.Follower // nil unless follower reads are on and the leader has confirmed the log
 }
 
 func newPartition(n node, id record.PartitionID, topic string, me int32, be int64, log *logstore.Log, opt partition.Options,
@@ -229,6 +235,9 @@ func (p *Partition) updateInEpoch(old, rec *metadata.Partition, role partition.R
 		p.node.countISRChange(len(rec.ISR) - len(old.ISR))
 		p.apply(p.leader.OnView(rec, p.node.brokers(), p.log, now))
 		p.trackAcks(partition.ByRecord)
+	}
+	if p.fetch.follower != nil {
+		p.notifyReaders() // it may have left the ISR
 	}
 	p.maybeFlush()
 	needsMarker := p.markerPending

@@ -156,6 +156,9 @@ var errRepairFailed = errors.New("damaged log is not repaired yet")
 func (p *Partition) resync() error {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
+	p.mu.Lock()
+	p.setFollower(nil)
+	p.mu.Unlock()
 	if err := p.log.Reset(0, record.NoEpoch); err != nil {
 		return err
 	}

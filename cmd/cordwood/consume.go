@@ -73,8 +73,12 @@ type consumeOptions struct {
 	toEnd      bool
 	format     string
 	partitions []int32
-	committed  bool // read_committed
+	committed  bool   // read_committed
+	rack       string // empty: read from the leaders
 }
+
+// readReplicaLease is how long a reader stays with a follower before it asks the leader again. franz-go does not leave one that is down.
+const readReplicaLease = 10 * time.Second
 
 func isolationLevel(committed bool) kgo.Opt {
 	if committed {
@@ -122,6 +126,7 @@ With --isolation-level read_committed, aborted records are skipped, and the end 
 	f.StringVarP(&o.format, "format", "f", "", "How to print a record")
 	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "Read these partitions only")
 	f.StringVarP(&o.group, "group", "g", "", "Read as a member of this consumer group")
+	f.StringVar(&o.rack, "rack", "", "Fetch from replicas in this rack, if the nodes set replication.replica_selector to rack")
 	f.StringVar(&isolation, "isolation-level", "read_uncommitted", "read_committed hides records of open and aborted transactions")
 	return cmd
 }
@@ -179,7 +184,8 @@ func (a *app) consume(ctx context.Context, o *consumeOptions) error {
 		})
 	}
 	left := o.count
-	err = a.readLog(ctx, c, &logReader{topic: o.topic, from: at, ends: ends, committed: o.committed}, func(r *kgo.Record) (bool, error) {
+	reader := &logReader{topic: o.topic, from: at, ends: ends, committed: o.committed, rack: o.rack}
+	err = a.readLog(ctx, c, reader, func(r *kgo.Record) (bool, error) {
 		if r.Attrs.IsControl() {
 			return true, nil
 		}

@@ -27,7 +27,7 @@ func (a *app) consumeAsMember(
 		kgo.Balancers(kgo.CooperativeStickyBalancer(), kgo.StickyBalancer(), kgo.RangeBalancer(), kgo.RoundRobinBalancer()),
 		kgo.ConsumeStartOffset(start.kafka()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.FetchMaxWait(readMaxWait), kgo.FetchMaxBytes(readBytes), kgo.FetchMaxPartitionBytes(readPartBytes),
-		isolationLevel(o.committed),
+		isolationLevel(o.committed), kgo.Rack(o.rack), kgo.RecheckPreferredReplicaInterval(readReplicaLease),
 	)
 	if err != nil {
 		return err

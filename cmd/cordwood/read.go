@@ -27,7 +27,8 @@ type logReader struct {
 	from  map[int32]int64
 	ends  map[int32]int64 // exclusive; nil: read forever
 
-	committed bool // read_committed
+	committed bool   // read_committed
+	rack      string // empty: read from the leaders
 
 	position map[int32]int64
 	progress time.Time // of the last record
@@ -52,7 +53,7 @@ func (a *app) readLog(ctx context.Context, c *client.Client, l *logReader, each 
 	r, err := a.connect(ctx,
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{l.topic: start}),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), // of a partition whose log start passed us
-		kgo.KeepControlRecords(), isolationLevel(l.committed),
+		kgo.KeepControlRecords(), isolationLevel(l.committed), kgo.Rack(l.rack), kgo.RecheckPreferredReplicaInterval(readReplicaLease),
 		kgo.FetchMaxWait(readMaxWait), kgo.FetchMaxBytes(readBytes), kgo.FetchMaxPartitionBytes(readPartBytes),
 		kgo.MaxConcurrentFetches(maxConcurrentFetches),
 	)

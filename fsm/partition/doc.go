@@ -17,6 +17,7 @@
 //
 //   - follower.go: Decide compares two metadata records and returns the replica's new role. Judge decides what a follower does with a
 //     fetch response: append, truncate, reset, or quarantine.
+//   - follower_reads.go: which follower may serve a consumer (KIP-392).
 //   - isr.go: ISR shrink and expansion. A proposal joins the maximal ISR at once; only a newer partition record clears it.
 //   - change.go: changes of commit rule, durability and replicas, and when they are complete.
 //   - quota.go: whether throttled replicas have to wait.

@@ -29,14 +29,15 @@ type Leader struct {
 
 // progress is the leader's view of one replica, including itself, in this leader epoch.
 type progress struct {
-	id            int32
-	brokerEpoch   int64 // of its last fetch; 0 if it has not fetched in this epoch
-	off           int64 // match offset, used for commits; off <= fetched
-	fetched       int64 // last fetch offset: the logs are known to match below it
-	certPoint     int64 // leader's log end offset at its first fetch; it can be certified once off reaches this
-	logStart      int64 // -1 unknown
-	cleaned       int64 // how far it has compacted its log; 0 unknown
-	catchUpOffset int64 // leader's log end offset at catchUpOffsetAt; reaching it means caught up as of then
+	id              int32
+	servesConsumers bool  // as of its last fetch
+	brokerEpoch     int64 // of its last fetch; 0 if it has not fetched in this epoch
+	off             int64 // match offset, used for commits; off <= fetched
+	fetched         int64 // last fetch offset: the logs are known to match below it
+	certPoint       int64 // leader's log end offset at its first fetch; it can be certified once off reaches this
+	logStart        int64 // -1 unknown
+	cleaned         int64 // how far it has compacted its log; 0 unknown
+	catchUpOffset   int64 // leader's log end offset at catchUpOffsetAt; reaching it means caught up as of then
 
 	lastFetch       time.Time
 	catchUpOffsetAt time.Time // zero if unset
@@ -56,6 +57,7 @@ type Fetch struct {
 	JoinPE           int32 // partition epoch at which the follower's membership began, as the follower knows it
 	Cleaned          int64 // how far the follower has compacted its log
 	Gone             int64 // below it the follower's log may lack tombstones
+	ServesConsumers  bool  // the follower offers to be a read replica
 }
 
 // Verdict is the result of validating a follower's fetch: an error, a reset or a diverging epoch. The zero value allows reading.
@@ -286,6 +288,7 @@ func (l *Leader) updateProgress(m *progress, q Fetch, f Facts, now time.Time) {
 	}
 	m.updateCaughtUp(end, now)
 	m.fetched, m.logStart, m.lastFetch, m.cleaned = q.Offset, q.LogStart, now, q.Cleaned
+	m.servesConsumers = q.ServesConsumers
 }
 
 // updateCaughtUp advances lastCaughtUp. catchUpOffset stays fixed until it is reached: flushed offsets trail fetch offsets, and would

@@ -73,6 +73,9 @@ type FetchRequest struct {
 	// Legacy marks a consumer's Fetch v10 or below, whose client may not know control batches.
 	Legacy bool
 
+	// Rack is a consumer's client.rack, and Listener the listener that it is connected to. Together they select a read replica (KIP-392).
+	Rack, Listener string
+
 	// ResultBuffer is optional storage for the results, so that the caller can reuse those of an earlier fetch.
 	ResultBuffer []FetchPartitionResult
 }
@@ -80,6 +83,7 @@ type FetchRequest struct {
 // FetchPartition is one partition of a FetchRequest.
 type FetchPartition struct {
 	ID                 record.PartitionID
+	ServesConsumers    bool // a follower's: it offers to be a read replica
 	FetchOffset        int64
 	LastFetchedEpoch   int32 // epoch of the record before FetchOffset; -1 absent
 	CurrentLeaderEpoch int32 // -1 absent
@@ -95,6 +99,7 @@ type FetchPartition struct {
 // partitions, in any order.
 type FetchPartitionResult struct {
 	ID               record.PartitionID
+	ReadReplica      int32 // with Redirect: the preferred read replica
 	Err              error
 	HighWatermark    int64 // -1 on error
 	LastStableOffset int64
@@ -103,6 +108,8 @@ type FetchPartitionResult struct {
 	LeaderEpoch      int32 // for followers
 	Leader           int32 // current leader, on ErrNotLeader and the epoch errors; -1 unknown
 	Reset            bool  // a follower's offset is below the log start: empty the log and start there
+	Redirect         bool  // the consumer must fetch from ReadReplica; there are no records, and from a follower no offsets
+	FromFollower     bool  // a follower served the consumer
 	Diverging        *EpochEnd
 	Aborted          []AbortedTransaction // nil for read_uncommitted
 	Whole            int64                // for followers: see record.Compacted

@@ -35,6 +35,8 @@ type Options struct {
 	Edges *EdgeOptions
 	// Host returns the address that a node binds and advertises. Nil: 127.0.0.1 for all.
 	Host func(node int) string
+	// Rack returns a node's node.rack. Nil: none.
+	Rack func(node int) string
 	// Command returns a prefix for a node's command line, such as "ip netns exec NAME". The command must exec the node.
 	Command func(node int) []string
 	Stderr  io.Writer // receives a copy of every node's log; may be nil
@@ -53,7 +55,8 @@ type Cluster struct {
 
 var configTemplate = template.Must(template.New("config").Parse(`node:
   id: {{.ID}}
-  data_dir: "{{.DataDir}}"
+{{with .Rack}}  rack: "{{.}}"
+{{end}}  data_dir: "{{.DataDir}}"
   boot_id_file: "{{.BootIDFile}}"
 cluster:
   name: harness
@@ -162,13 +165,17 @@ func (c *Cluster) configure(n *Node, opt Options, proxies map[string]string) err
 	for _, name := range slices.Sorted(maps.Keys(opt.Listeners)) {
 		listeners = append(listeners, listener{name, n.More[name], opt.Listeners[name]})
 	}
+	rack := ""
+	if opt.Rack != nil {
+		rack = opt.Rack(n.ID)
+	}
 	var b bytes.Buffer
 	err := configTemplate.Execute(&b, map[string]any{
 		"ID": n.ID, "DataDir": n.DataDir(), "BootIDFile": n.BootIDFile(), "Join": strings.Join(join, ", "),
 		"Internal": n.Internal, "InternalAdvertise": advertised(n.Internal), "External": n.External,
 		"Raft": n.Raft, "RaftAdvertise": advertised(n.Raft), "Gossip": n.Gossip, "GossipAdvertise": advertised(n.Gossip),
 		"HTTP": n.HTTP, "Settings": opt.Settings, "RaftSettings": opt.RaftSettings, "ClusterSettings": opt.ClusterSettings,
-		"Listeners": listeners, "Production": opt.Production, "Pprof": opt.Pprof,
+		"Listeners": listeners, "Production": opt.Production, "Pprof": opt.Pprof, "Rack": rack,
 	})
 	if err != nil {
 		return err

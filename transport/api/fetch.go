@@ -47,7 +47,7 @@ type fetchOp struct {
 // v4 adds the isolation level: read_committed ends at the last stable offset.
 // v7 adds fetch sessions: a client names only what changed (KIP-227).
 // v9 adds the leader epoch that the client knows; a stale one is fenced (KIP-320).
-// v11 adds the client's rack. No other replica is ever recommended: every consumer reads from the leader.
+// v11 adds the client's rack. The response may name a preferred read replica instead of returning records (KIP-392).
 // v12 adds the last fetched epoch, and the diverging epoch in the response (KIP-595).
 // v13 names topics by id (KIP-516).
 // v15 adds the broker epoch of a follower (KIP-903).
@@ -140,6 +140,7 @@ func (f *fetchOp) limit() {
 func (f *fetchOp) build() {
 	f.replicaReq = dialect.ReadFetchHead(f.req)
 	f.replicaReq.Legacy = f.req.Version <= lastLegacyFetch
+	f.replicaReq.Rack, f.replicaReq.Listener = f.req.Rack, f.listener
 	f.limit()
 	a := &f.replicaReq
 	list := &f.open.list
@@ -199,7 +200,7 @@ func (f *fetchOp) response(res partition.FetchResult) transport.Response {
 		}
 		key := list.keys[i]
 		part.Topic, part.ID = key.topic, record.PartitionID{Topic: key.id, Partition: key.partition}
-		if filter.mustInclude(i, key, &part, f.readable(&part) > list.parts[i].FetchOffset) {
+		if filter.mustInclude(i, key, &part, !part.Redirect && f.readable(&part) > list.parts[i].FetchOffset) {
 			a.Partitions = append(a.Partitions, part)
 		}
 	}

@@ -463,9 +463,9 @@ func (t *incrementalFilter) mustInclude(i int, key fetchKey, p *dialect.FetchPar
 		i = at
 	}
 	now := sentState{hw: p.HighWatermark, logStart: p.LogStartOffset}
-	include := t.full || p.Bytes > 0 || p.ErrorCode != 0 || p.Diverging != nil || now != t.s.sent[i]
-	if p.ErrorCode != 0 {
-		now = nothingSent // so that recovery from the error is reported
+	include := t.full || p.Bytes > 0 || p.ErrorCode != 0 || p.Redirect || p.Diverging != nil || now != t.s.sent[i]
+	if p.ErrorCode != 0 || p.Redirect {
+		now = nothingSent // so that the next offsets are reported
 	}
 	t.s.sent[i] = now
 	t.starved = t.starved || more && p.Bytes == 0

@@ -233,6 +233,20 @@ func TestRejectedFetchLeavesTheSessionUnchanged(t *testing.T) {
 	require.Len(t, o.list.keys, 1)
 }
 
+func TestIncrementalFetchReportsARedirectWithUnchangedOffsets(t *testing.T) {
+	key := fetchKey{topic: "a"}
+	o, refused := newFetchSessions(1).open(fetchOf(12, noSession, initialEpoch, key), threeTopics(t), everybody, time.Unix(0, 0))
+	require.Nil(t, refused)
+	o.full = false
+	var included []bool
+	for _, redirect := range []bool{false, false, true, true, false, false} {
+		filter := o.session.newFilter(&o)
+		included = append(included, filter.mustInclude(0, key, &dialect.FetchPart{HighWatermark: 7, Redirect: redirect}, false))
+		filter.done()
+	}
+	require.Equal(t, []bool{true, false, true, true, true, false}, included)
+}
+
 func TestSessionEpochWrapsToOne(t *testing.T) {
 	require.EqualValues(t, 1, nextSessionEpoch(math.MaxInt32))
 	require.EqualValues(t, math.MaxInt32, nextSessionEpoch(math.MaxInt32-1))

@@ -60,6 +60,9 @@ func newFetchPartition(p *partition.FetchPartition, numbers *int64Fields) kmsg.F
 	if p.JoinPE != 0 {
 		q.UnknownTags.Set(TagJoinPE, numbers.next(int64(p.JoinPE)))
 	}
+	if p.ServesConsumers {
+		q.UnknownTags.Set(TagReadReplica, numbers.next(1))
+	}
 	if p.Cleaned+p.Gone > 0 {
 		q.UnknownTags.Set(TagCompacted, appendNumbers(nil, p.Cleaned, p.Gone))
 	}
@@ -128,6 +131,8 @@ func ReadFetchPartition(q *kmsg.FetchRequestTopicPartition) partition.FetchParti
 			p.AckOffset = n
 		case tag == TagJoinPE:
 			p.JoinPE = int32(n)
+		case tag == TagReadReplica:
+			p.ServesConsumers = n == 1
 		}
 	})
 	return p

@@ -37,6 +37,9 @@ type FetchPart struct {
 	ID        record.PartitionID
 	ErrorCode int16
 
+	Redirect    bool // the consumer must fetch from ReadReplica (KIP-392)
+	ReadReplica int32
+
 	HighWatermark, LastStableOffset, LogStartOffset int64 // -1 unknown
 
 	Aborted     []partition.AbortedTransaction // nil is null
@@ -76,6 +79,7 @@ func NewFetchPart(a *partition.FetchPartitionResult, code int16) FetchPart {
 		return p
 	}
 	p.HighWatermark, p.LastStableOffset, p.LogStartOffset = a.HighWatermark, a.LastStableOffset, a.LogStartOffset
+	p.Redirect, p.ReadReplica = a.Redirect, a.ReadReplica
 	p.Aborted, p.Diverging, p.Spans = a.Aborted, a.Diverging, a.Spans
 	for i := range a.Spans {
 		p.Bytes += a.Spans[i].Len
@@ -198,7 +202,11 @@ func (e *fetchEncoder) partition(p *FetchPart) {
 	}
 	e.aborted(p.Aborted)
 	if e.version >= 11 {
-		e.b = kbin.AppendInt32(e.b, -1) // preferred read replica
+		preferred := int32(-1)
+		if p.Redirect {
+			preferred = p.ReadReplica
+		}
+		e.b = kbin.AppendInt32(e.b, preferred)
 	}
 	e.length(int(p.Bytes)) // never null, which old clients reject
 	if p.Bytes > 0 {

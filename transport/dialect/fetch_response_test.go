@@ -62,6 +62,9 @@ func (b *both) topic(v int16, name string, id record.TopicID) {
 		p.ErrorCode, p.HighWatermark, p.LastStableOffset, p.LogStartOffset = int16(b.r.IntN(100)), b.r.Int64(), b.r.Int64(), b.r.Int64()
 		k.Partition, k.ErrorCode, k.HighWatermark, k.LastStableOffset, k.LogStartOffset = p.ID.Partition, p.ErrorCode, p.HighWatermark,
 			p.LastStableOffset, p.LogStartOffset
+		if p.Redirect, p.ReadReplica = b.r.IntN(2) == 0, b.r.Int32N(3); p.Redirect {
+			k.PreferredReadReplica = p.ReadReplica
+		}
 		if b.r.IntN(2) == 0 {
 			p.Aborted, k.AbortedTransactions = []partition.AbortedTransaction{}, []kmsg.FetchResponseTopicPartitionAbortedTransaction{}
 			for range b.r.IntN(130) {

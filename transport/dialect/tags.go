@@ -7,6 +7,7 @@ const (
 	TagFetchState    uint32 = 10002
 	TagJoinPE        uint32 = 10003
 	TagCompacted     uint32 = 10004
+	TagReadReplica   uint32 = 10005
 
 	TagRegistration      uint32 = 10010
 	TagHeartbeat         uint32 = 10011
@@ -74,6 +75,7 @@ var fields = []privateField{
 		"of compacted logs, int64 each; request: how far the follower has cleaned its log, and below which offset tombstones may be missing " +
 			"there; response: the offset at which a replica is complete, below which offset tombstones may be missing, and below which one " +
 			"every replica has cleaned its log"},
+	{TagReadReplica, "Fetch", "request", "partition", "1 if the follower serves consumers, int64; absent: the leader redirects none to it"},
 
 	{TagRegistration, "BrokerRegistration", "request", "",
 		"JSON: earlier incarnations, clean flag, raft address, directory id, metadata levels"},
