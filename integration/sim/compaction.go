@@ -289,22 +289,44 @@ type reader struct {
 	seen     view
 }
 
-// read lets the consumer fetch once from a node that leads.
+// read lets the consumer fetch once from a node that leads or, with follower reads, from any replica.
 func (w *World) read(n *node) { w.readSome(n, int32(pick(w.rng, 1, 300, 1<<20))) }
 
 // fetchCommitted is one fetch of a read_committed consumer.
 func (w *World) fetchCommitted(n *node, at int64, maxBytes int32) partition.FetchResult {
 	return n.m.Fetch(context.Background(), &partition.FetchRequest{
-		ReplicaID: -1, BrokerEpoch: -1, Sequence: -1, Committed: true, MaxBytes: maxBytes,
+		ReplicaID: -1, BrokerEpoch: -1, Sequence: -1, Committed: true, MaxBytes: maxBytes, Rack: w.rackOf(n.id), Listener: listener,
 		Partitions: []partition.FetchPartition{{
 			ID: w.id, FetchOffset: at, LastFetchedEpoch: -1, CurrentLeaderEpoch: -1, LogStartOffset: -1, AckOffset: -1, MaxBytes: 1 << 20,
 		}},
 	}).Wait(context.Background())
 }
 
+// eachVisible calls f with the records that a read_committed consumer gets from a response, and returns where they end.
+func (w *World) eachVisible(a *partition.FetchPartitionResult, from int64, f func(stored)) (end int64, err error) {
+	skip := map[int64]bool{}
+	aborted := slices.SortedFunc(slices.Values(a.Aborted), func(a, b partition.AbortedTransaction) int {
+		return cmp.Compare(a.FirstOffset, b.FirstOffset)
+	})
+	return w.eachBatch(a.Spans, from, func(h *record.Header, all []stored) {
+		for len(aborted) > 0 && aborted[0].FirstOffset <= h.LastOffset() { // as clients do it
+			skip[aborted[0].ProducerID] = true
+			aborted = aborted[1:]
+		}
+		for _, x := range all {
+			switch {
+			case x.ends:
+				delete(skip, x.pid)
+			case x.pid < 0 || !skip[x.pid]:
+				f(x)
+			}
+		}
+	})
+}
+
 // readSome is read with a limit in bytes; of 1 it returns one batch.
 func (w *World) readSome(n *node, maxBytes int32) {
-	if n.leader() == nil {
+	if n.leader() == nil && (!w.Profile.followerReads || n.replica() == nil) {
 		return
 	}
 	r := &w.reader
@@ -318,24 +340,7 @@ func (w *World) readSome(n *node, maxBytes int32) {
 	if a.Err != nil {
 		return
 	}
-	skip := map[int64]bool{}
-	aborted := slices.SortedFunc(slices.Values(a.Aborted), func(a, b partition.AbortedTransaction) int {
-		return cmp.Compare(a.FirstOffset, b.FirstOffset)
-	})
-	end, err := w.eachBatch(a.Spans, r.at, func(h *record.Header, all []stored) {
-		for len(aborted) > 0 && aborted[0].FirstOffset <= h.LastOffset() { // as clients do it
-			skip[aborted[0].ProducerID] = true
-			aborted = aborted[1:]
-		}
-		for _, x := range all {
-			switch {
-			case x.ends:
-				delete(skip, x.pid)
-			case x.pid < 0 || !skip[x.pid]:
-				r.seen.put(x)
-			}
-		}
-	})
+	end, err := w.eachVisible(a, r.at, r.seen.put)
 	if err != nil {
 		w.fail("a consumer cannot read at %d of node %d: %v", r.at, n.id, err)
 	}

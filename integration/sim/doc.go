@@ -8,6 +8,7 @@
 //   - Run creates a World from a Profile, then draws one Action a step (run.go, profile.go, step.go).
 //   - Nodes and the controller act (node.go, control.go) and exchange messages (net.go), while clients write (clients.go).
 //   - In some schedules the partition holds consumer groups, and whoever leads it coordinates them (groups.go).
+//   - In some, consumers fetch from the follower in their rack (follower_reads.go).
 //   - After every step, the shadow, which knows all that was committed and acknowledged, is compared with all replicas
 //     (shadow.go). Docs/explain/ack-paths.md lists the invariants.
 //   - At the end all faults stop. Then the partition must be led, all logs equal and all replicas certified within a bound

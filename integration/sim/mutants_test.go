@@ -30,8 +30,13 @@ var inStructure = map[string]string{
 	"deleteOnReplay": "a node acts once, on the image at its registration, and never on an older record",
 }
 
-// atLeast is how many mutants have to be found in all, and how many outside of mutant.Transactions by random schedules.
-const atLeast, atLeastRandom = 113, 42
+// atLeast is how many mutants have to be found in all, and how many by random schedules; see countsAsRandom.
+const atLeast, atLeastRandom = 127, 42
+
+// countsAsRandom reports whether a mutant counts towards atLeastRandom.
+func countsAsRandom(name string) bool {
+	return !listed(mutant.Transactions, name) && !listed(mutant.FollowerReads, name)
+}
 
 // The parts of the budget that the rounds before the last one get: one in so many.
 const firstShare, secondShare, thirdShare = 150, 40, 10
@@ -61,7 +66,7 @@ func TestFindsEveryMutant(t *testing.T) {
 	if *budgetFlag == 0 {
 		t.Skip("run by make sim-mutants")
 	}
-	mutants := slices.Concat(mutant.Checks, mutant.Compaction, mutant.Groups, mutant.Transactions)
+	mutants := slices.Concat(mutant.Checks, mutant.Compaction, mutant.Groups, mutant.Transactions, mutant.FollowerReads)
 	if *onlyFlag != "" {
 		mutants = nil
 		for name := range strings.SplitSeq(*onlyFlag, ",") {
@@ -84,7 +89,7 @@ func TestFindsEveryMutant(t *testing.T) {
 	for name, why := range inStructure {
 		fmt.Printf("%-20s cannot be dropped: %s\n", name, why)
 	}
-	fmt.Printf("%d of %d found, %d by random schedules (transactions aside)\n", all, len(mutants)+len(inStructure), random)
+	fmt.Printf("%d of %d found, %d by random schedules (transactions and follower reads aside)\n", all, len(mutants)+len(inStructure), random)
 	if *onlyFlag == "" && (all < atLeast || random < atLeastRandom) {
 		t.Errorf("at least %d have to be found, %d by random schedules", atLeast, atLeastRandom)
 	}
@@ -134,7 +139,7 @@ func (h *hunt) count() (all, random int) {
 		if f.found() {
 			all++
 		}
-		if f.random != "" && !listed(mutant.Transactions, f.name) {
+		if f.random != "" && countsAsRandom(f.name) {
 			random++
 		}
 	}
@@ -144,7 +149,7 @@ func (h *hunt) count() (all, random int) {
 // needed reports whether a longer search for a mutant could raise a count that is still too low.
 func (h *hunt) needed(f finding) bool {
 	all, random := h.count()
-	return !f.found() && all < atLeast || f.random == "" && random < atLeastRandom && !listed(mutant.Transactions, f.name)
+	return !f.found() && all < atLeast || f.random == "" && random < atLeastRandom && countsAsRandom(f.name)
 }
 
 func listed(rows []mutant.Mutant, name string) bool {
@@ -171,12 +176,15 @@ func broken(out string) (seed, profile, fault string, ok bool) {
 // slack is far more than the directed tests or one schedule take.
 const slack = 2 * time.Minute
 
-const directedTests = `^TestS\d`
+const directedTests, followerReadTests = `^TestS\d`, `^TestS40`
 
 // search runs random schedules in a mutant. If they do not find it in its first round, the directed tests follow.
 func (h *hunt) search(m mutant.Mutant, f finding, budget time.Duration) finding {
 	t, binary, first := h.t, h.binaries[m.Name], f.name == ""
 	f.name = m.Name
+	if listed(mutant.FollowerReads, m.Name) { // most of these delay a consumer, which only a scenario notices
+		return h.directed(f, binary, followerReadTests)
+	}
 	only := "" // all profiles
 	for profile, rows := range map[string][]mutant.Mutant{
 		"compaction": mutant.Compaction, "groups": mutant.Groups, "transactions": mutant.Transactions,
@@ -197,9 +205,18 @@ func (h *hunt) search(m mutant.Mutant, f finding, budget time.Duration) finding 
 		t.Errorf("mutant %s: a schedule hangs %s", m.Name, rest)
 	}
 	if first && f.random == "" {
-		if match := failedTest.FindStringSubmatch(output(t, slack, binary, m.Name, "-test.run", directedTests, "-test.failfast")); match != nil {
-			f.test = match[1]
-		}
+		return h.directed(f, binary, directedTests)
+	}
+	return f
+}
+
+// directed runs the directed tests that match a pattern in the mutant of f.
+func (h *hunt) directed(f finding, binary, tests string) finding {
+	if f.found() {
+		return f
+	}
+	if match := failedTest.FindStringSubmatch(output(h.t, slack, binary, f.name, "-test.run", tests, "-test.failfast")); match != nil {
+		f.test = match[1]
 	}
 	return f
 }

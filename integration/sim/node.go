@@ -25,6 +25,8 @@ type node struct {
 	boot int
 	slow bool // its heartbeats time out, while fetches and ISR proposals get through
 
+	leaderReadsOnly bool // its next process starts without follower reads
+
 	// These belong to the running process.
 	fault    *vfs.Fault
 	dir      *logstore.Dir
@@ -149,7 +151,8 @@ func (n *node) registerProcess() *starting {
 	}
 	s := dir.Session()
 	c := &metadata.RegisterBroker{Broker: metadata.Broker{ID: n.id, DirectoryID: s.DirectoryID, Incarnation: s.Incarnation, RaftAddress: "h",
-		Listeners: map[string]metadata.Endpoint{"l": {Host: "h", Port: 1}}, MinLevel: 1, MaxLevel: metadata.LatestLevel, Version: "v"},
+		Listeners: map[string]metadata.Endpoint{listener: {Host: "h", Port: 1}}, MinLevel: 1, MaxLevel: metadata.LatestLevel, Version: "v",
+		Rack: w.rackOf(n.id)},
 		BootOK: true, Clean: found.Clean && !s.Older, Mismatch: s.Older}
 	for _, e := range s.Earlier {
 		c.Earlier = append(c.Earlier, metadata.EarlierIncarnation{ID: e.ID, SameBoot: e.SameBoot})
@@ -193,7 +196,8 @@ func (n *node) begin(s *starting) {
 
 // newSteps returns the process's replicas, which run by steps.
 func (n *node) newSteps(dir *logstore.Dir) (*replica.Steps, error) {
-	opt := replica.Options{NodeID: n.id, Dir: dir, Controller: noController{}, Dial: noDial, Config: n.w.logConfig, Now: n.w.clock}
+	opt := replica.Options{NodeID: n.id, Dir: dir, Controller: noController{}, Dial: noDial, Config: n.w.logConfig, Now: n.w.clock,
+		FollowerReads: n.w.Profile.followerReads && !n.leaderReadsOnly}
 	if n.w.Profile.Groups {
 		n.groups, opt.OnLeadership = n.w.coordination(n), n.led
 	}

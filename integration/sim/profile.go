@@ -30,7 +30,8 @@ type Profile struct {
 	// Expect lists events that must happen at least once in a run of many schedules.
 	Expect []string
 
-	transactions bool // Run simulates a txnCluster
+	transactions  bool // Run simulates a txnCluster
+	followerReads bool // consumers may fetch from followers (follower_reads.go)
 }
 
 // Action is what one step does.
@@ -73,9 +74,10 @@ const (
 	Coordinate Action = "coordinate" // a coordinator does something
 	Lag        Action = "lag"        // a node learns nothing new for a while
 
-	redirect   Action = "redirect" // a running reassignment gets another target
-	setMinAcks Action = "min.acks" //
-	slowDown   Action = "slow"     // a node's heartbeats begin to time out, or arrive again
+	redirect   Action = "redirect"  // a running reassignment gets another target
+	setMinAcks Action = "min.acks"  //
+	rackRead   Action = "rack read" // a consumer with a rack fetches from any node
+	slowDown   Action = "slow"      // a node's heartbeats begin to time out, or arrive again
 )
 
 // base returns the weights that every schedule needs to make progress.
@@ -107,7 +109,7 @@ func Profiles() []Profile {
 		return with(all)
 	}
 	both := []string{"produce", "acked", "committed", "answer", "kill", "power loss"}
-	return []Profile{
+	return append([]Profile{
 		{Name: "compaction", Nodes: 3, Replicas: 3, Compact: true, Steps: 900,
 			Weights: mix(map[Action]int{Clean: 50, Read: 60, Copy: 6, Restore: 3, Time: 60, Election: 6, Flush: 60, Unclean: 3}),
 			Expect: append([]string{"cleaned", "read to the end", "tombstone gone", "marker gone", "old disk", "started over", "unsafe election",
@@ -167,7 +169,7 @@ func Profiles() []Profile {
 			Weights: mix(map[Action]int{Power: 0, Rot: 8, Fail: 8, Full: 6, Checkpoint: 20, Flush: 60}),
 			Expect:  []string{"rot", "directory offline", "disk full", "damage reported", "acked"}},
 		transactionsProfile(),
-	}
+	}, followerReadProfiles()...)
 }
 
 // Swarm draws a profile in which a random part of all actions may happen.

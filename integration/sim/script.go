@@ -26,13 +26,15 @@ type Setup struct {
 	KeepLeaders bool // the controller does not move leaders back to preferred replicas: the script places them
 	Compact     bool // the topic is compacted
 	Groups      bool // it holds consumer groups
+
+	followerReads bool
 }
 
 // NewScripted returns a world in which the first node leads.
 func NewScripted(s Setup) *World {
 	p := Profile{
 		Name: "script", Scripted: true, Nodes: s.Nodes, Replicas: s.Replicas, MinISR: s.MinISR, Rule: s.Rule, Durability: s.Durability,
-		KeepLeaders: s.KeepLeaders, Compact: s.Compact, Groups: s.Groups,
+		KeepLeaders: s.KeepLeaders, Compact: s.Compact, Groups: s.Groups, followerReads: s.followerReads,
 	}
 	if p.Replicas == 0 {
 		p.Replicas = 3

@@ -17,7 +17,7 @@ type watchedFile struct {
 
 // watched returns the file system that a process of the node gets.
 func (n *node) watched() vfs.FS {
-	if !n.w.Profile.Scripted || !n.w.Profile.Compact {
+	if !n.w.Profile.Scripted || !n.w.Profile.Compact && !n.w.Profile.followerReads {
 		return n.fault
 	}
 	return watchedFS{n.fault, n}

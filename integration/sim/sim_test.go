@@ -24,8 +24,8 @@ var (
 
 func profiles(t *testing.T) []Profile {
 	all := append(Profiles(), Profile{Name: "swarm"})
-	if *profileFlag == "" { // transactions are slow, and add no faults that would expose a mutant of replication
-		return slices.DeleteFunc(all, func(p Profile) bool { return p.transactions && os.Getenv(mutantVariable) != "" })
+	if *profileFlag == "" { // transactions and follower reads add no faults that would expose a mutant of replication
+		return slices.DeleteFunc(all, func(p Profile) bool { return (p.transactions || p.followerReads) && os.Getenv(mutantVariable) != "" })
 	}
 	for _, p := range all {
 		if p.Name == *profileFlag {

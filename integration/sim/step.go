@@ -94,6 +94,8 @@ func (w *World) step(a Action) {
 		w.clean(n)
 	case Read:
 		w.read(n)
+	case rackRead:
+		w.rackRead(n)
 	case Copy:
 		n.copyDisk()
 	case Restore:
