@@ -37,7 +37,8 @@ type tortureOptions struct {
 	keep      bool
 	secured   bool
 
-	transactions bool
+	transactions  bool
+	followerReads bool
 
 	bootstrap []string
 	commands  torture.Commands
@@ -100,6 +101,7 @@ func newTortureCommand(a *app) *cobra.Command {
 	f.StringVar(&o.html, "html", "", "Write the report to this file, as one HTML page")
 	f.BoolVar(&o.secured, "secured", false, "Let clients use TLS and SASL; certificates and the password change every few seconds")
 	f.BoolVar(&o.transactions, "transactions", false, "Use transactions of both protocol versions, with delayed Produce and EndTxn requests")
+	f.BoolVar(&o.followerReads, "follower-reads", false, "Give nodes and consumers racks, so that consumers fetch from followers")
 	f.BoolVar(&o.keep, "keep", false, "Keep the nodes' directories even if the run passes; with --bootstrap, keep the topics")
 	f.StringSliceVar(&o.bootstrap, "bootstrap", nil, "Test this running cluster; the -cmd flags decide which faults are possible")
 	f.StringVar(&o.compose, "compose", "", "Start the cluster of this compose file in containers of its own; its images must exist")
@@ -178,6 +180,9 @@ func (o *tortureOptions) flags() []string {
 	if o.transactions {
 		out = append(out, "--transactions")
 	}
+	if o.followerReads {
+		out = append(out, "--follower-reads")
+	}
 	if o.secured {
 		out = append(out, "--secured")
 	}
@@ -223,7 +228,7 @@ func (a *app) runTorture(ctx context.Context, o *tortureOptions, cluster *tortur
 	opt := torture.Options{
 		Place: cluster, Duration: o.duration, Faults: o.faults, Period: o.period, Recovery: o.recovery, Session: cluster.session,
 		Seed: o.seed, Processes: o.processes, Rate: o.rate, Client: o.client, Program: buildVersion(), Flags: o.flags(),
-		Progress: a.tortureProgress(), Transactions: o.transactions,
+		Progress: a.tortureProgress(), Transactions: o.transactions, FollowerReads: o.followerReads,
 	}
 	if o.history != "" {
 		f, ferr := os.Create(o.history)

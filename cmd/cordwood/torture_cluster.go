@@ -44,7 +44,8 @@ func (a *app) newTortureCluster(ctx context.Context, o *tortureOptions) (*tortur
 	if o.compose != "" {
 		c.Place, err = a.tortureCompose(ctx, o, binary, c.dir)
 	} else {
-		c.Place, err = torture.NewProcesses(torture.ProcessOptions{Binary: binary, Dir: c.dir, Nodes: o.nodes, Seed: o.seed, Secured: o.secured})
+		c.Place, err = torture.NewProcesses(torture.ProcessOptions{Binary: binary, Dir: c.dir, Nodes: o.nodes, Seed: o.seed, Secured: o.secured,
+			FollowerReads: o.followerReads})
 	}
 	if err != nil {
 		return nil, errors.Join(err, c.remove())

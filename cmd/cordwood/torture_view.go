@@ -36,6 +36,8 @@ type tortureView struct {
 	Events map[torture.Event]int `json:"events"` // what happened to the logs of the nodes
 
 	Transactions map[string]int `json:"transactions,omitempty"` // by outcome and protocol version, and their delayed requests
+
+	FollowerRecords *int64 `json:"followerRecords,omitempty"` // records that followers served to consumers
 }
 
 // tortureOutage is a time without any acknowledgement for a topic.
@@ -53,6 +55,7 @@ func newTortureView(r *torture.Result) *tortureView {
 		Clients: r.Clients, Renewed: r.Renewed, Stuck: r.Stuck, Faults: r.Faults, Classes: map[string]int{}, Failed: []string{},
 		Skipped: r.Skipped,
 		Losses:  len(h.Losses), Unavailable: []tortureOutage{}, Events: r.Events, Transactions: r.Transactions,
+		FollowerRecords: r.FollowerRecords,
 	}
 	for i := range h.Ops {
 		if h.Ops[i].F == recorded.Subscribe && h.Ops[i].Type == recorded.OK {
@@ -99,6 +102,9 @@ func (v *tortureView) table(w io.Writer, wide bool) {
 	}
 	if len(v.Transactions) > 0 {
 		_, _ = fmt.Fprintf(w, "transactions: %s\n", counted(v.Transactions))
+	}
+	if v.FollowerRecords != nil {
+		_, _ = fmt.Fprintf(w, "followers served %s to consumers\n", count(int(*v.FollowerRecords), "record"))
 	}
 	if v.Subscribed > 0 {
 		fmt.Fprintf(w, "clients joined a consumer group %s\n", count(v.Subscribed, "time"))

@@ -20,6 +20,8 @@ type ProcessOptions struct {
 	Seed   uint64 // for lost datagrams and jitter
 	// Secured enables TLS and SASL for clients, and rotates the certificates and the password every few seconds.
 	Secured bool
+	// FollowerReads gives the nodes racks, and lets followers serve consumers.
+	FollowerReads bool
 }
 
 // Session is the session timeout of a cluster that torture starts: half of the default, so that more elections fit in a run.
@@ -44,6 +46,9 @@ func NewProcesses(opt ProcessOptions) (*Processes, error) {
 		ClusterSettings: []string{fmt.Sprintf("session_timeout: %s", Session)},
 		RaftSettings:    []string{"snapshot_threshold: 32", "snapshot_interval: 5s"}, // so that a run makes snapshots
 		Settings:        "storage: { compaction_interval: 500ms }",                   // so that a run compacts often
+	}
+	if opt.FollowerReads {
+		enableFollowerReads(&o)
 	}
 	p := &Processes{}
 	var err error

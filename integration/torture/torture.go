@@ -38,6 +38,8 @@ type Options struct {
 	// Transactions selects the transactional workload, with both protocol versions and delayed requests. Without it only a foreign
 	// cluster gets transactions, and none of their requests is delayed.
 	Transactions bool
+	// FollowerReads puts the consumers into the racks of the nodes, so that they fetch from followers (KIP-392).
+	FollowerReads bool
 }
 
 // Progress is how far a run has got.
@@ -66,6 +68,8 @@ type Result struct {
 	Events    map[Event]int  // what happened to the logs of the nodes; empty if they are inaccessible
 
 	Transactions map[string]int // by outcome and protocol version, and their delayed requests
+
+	FollowerRecords *int64 // records that followers served to consumers; nil: not counted
 }
 
 // Place is the cluster under test: child processes, containers or an existing cluster.
@@ -146,6 +150,7 @@ type runner struct {
 	unsettled   error               // why the cluster did not recover
 	unread      error               // what clients could not read at the end; the checker decides whether it is lost
 	events      map[Event]int
+	racks       []string // of the consumers
 
 	phase
 	work         *workload.Run  // guarded by phase.mu
@@ -164,6 +169,12 @@ func (r *runner) prepare(ctx context.Context) error {
 	defer cancel()
 	if err := r.opt.Place.Start(limited); err != nil {
 		return err
+	}
+	if r.opt.FollowerReads {
+		var err error
+		if r.racks, err = racksOf(limited, r.opt.Place); err != nil {
+			return err
+		}
 	}
 	h, err := r.makeTopics(limited)
 	if err != nil {
@@ -233,6 +244,7 @@ func (r *runner) makeClients(h history.Header) (err error) {
 	work, err := workload.NewRun(workload.RunOptions{
 		Seeds: r.opt.Place.Bootstrap(), Security: r.opt.Place.Security(), Header: &r.rec.h.Header, Processes: r.opt.Processes, Rate: r.opt.Rate,
 		Crash: time.Duration(r.opt.Processes) * crashInterval, Sink: r.rec, Client: r.opt.Client, TransactionFaults: r.opt.Transactions,
+		Racks: r.racks,
 	})
 	if err != nil {
 		return err
@@ -322,6 +334,7 @@ func (r *runner) check() (*Result, error) {
 	res.Skipped, res.Unsettled, res.Unread, res.Stuck = r.skippedFaults(r.schedule), r.unsettled, r.unread, workload.Stuck()
 	res.Renewed = r.opt.Place.Renewed()
 	res.Events = r.events
+	r.noteFollowerReads(res)
 	return res, nil
 }
 

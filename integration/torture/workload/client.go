@@ -121,6 +121,7 @@ type consumerOptions struct {
 	seeds []string
 	id    string                   // client id
 	from  map[topicPartition]int64 // next offset to read from each partition, or beginning
+	near  placement
 }
 
 // beginning stands for the start of a log.
@@ -142,6 +143,7 @@ type memberOptions struct {
 	id     string
 	group  string
 	topics []string
+	near   placement
 }
 
 // member is a consumer whose group assigns partitions to it and revokes them, at any time. It starts to read a partition at the

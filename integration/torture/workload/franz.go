@@ -135,10 +135,10 @@ func rejectedBeforeAppend(err error) bool {
 type franzConsumer struct{ client *kgo.Client }
 
 // reading returns the options of all consumers.
-func (franz) reading() []kgo.Opt {
-	return []kgo.Opt{kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxWait(pollTimeout),
+func (franz) reading(near placement) []kgo.Opt {
+	return append(near.options(), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()), kgo.FetchMaxWait(pollTimeout),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()),
-		kgo.FetchMaxPartitionBytes(maxPartitionFetchBytes), kgo.KeepControlRecords()}
+		kgo.FetchMaxPartitionBytes(maxPartitionFetchBytes), kgo.KeepControlRecords())
 }
 
 func (f franz) consumer(o consumerOptions) (consumer, error) {
@@ -152,7 +152,7 @@ func (f franz) consumer(o consumerOptions) (consumer, error) {
 			parts[at.topic][at.partition] = kgo.NewOffset().At(next)
 		}
 	}
-	c, err := kgo.NewClient(f.options(o.seeds, o.id, append(f.reading(), kgo.ConsumePartitions(parts))...)...)
+	c, err := kgo.NewClient(f.options(o.seeds, o.id, append(f.reading(o.near), kgo.ConsumePartitions(parts))...)...)
 	if err != nil {
 		return nil, err
 	}

@@ -155,7 +155,7 @@ func (r rdkafka) consumer(o consumerOptions) (consumer, error) {
 		"group.id": o.id, "enable.auto.commit": false, // it never joins the group
 		"auto.offset.reset": "earliest", "isolation.level": "read_committed", "enable.partition.eof": true,
 		"fetch.wait.max.ms": millis(pollTimeout), "max.partition.fetch.bytes": maxPartitionFetchBytes,
-		"fetch.error.backoff.ms": millis(retryBackoff),
+		"fetch.error.backoff.ms": millis(retryBackoff), "client.rack": o.near.rack,
 	}))
 	if err != nil {
 		return nil, err

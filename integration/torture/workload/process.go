@@ -131,7 +131,7 @@ func (p *process) assign(keys []int, known map[int]int64) error {
 			next[key] = at
 		}
 	}
-	c, err := p.library.consumer(consumerOptions{seeds: p.run.opt.Seeds, id: p.name(), from: from})
+	c, err := p.library.consumer(consumerOptions{seeds: p.run.opt.Seeds, id: p.name(), from: from, near: p.placement()})
 	if err != nil {
 		return err
 	}

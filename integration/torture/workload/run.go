@@ -30,7 +30,8 @@ type RunOptions struct {
 	Rate      float64       // operations per second of all clients together; 0: no limit
 	Crash     time.Duration // a client of this age crashes soon; 0: clients never crash
 	Sink      Sink
-	Client    string // client library: Franz, Librdkafka or Both; empty: Franz
+	Client    string   // client library: Franz, Librdkafka or Both; empty: Franz
+	Racks     []string // of the consumers, which then fetch from followers; empty: none
 
 	// TransactionFaults extends the transactions of franz-go clients: they use both protocol versions, have requests delayed, are
 	// abandoned, and commit offsets. It needs Header.Transactions.
@@ -46,6 +47,8 @@ type Run struct {
 	keys       []keyState
 	operations atomic.Int64 // operations
 	acks       atomic.Int64 // acknowledged records
+
+	followerRecords atomic.Int64
 
 	committers  []*committer // empty: the cluster has no consumer groups
 	libraries   []library    // slots alternate between them

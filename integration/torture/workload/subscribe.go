@@ -114,7 +114,8 @@ func (p *process) subscribe(op *history.Op) error {
 			op.Keys = append(op.Keys, key)
 		}
 	}
-	m, err := p.library.(subscriber).member(memberOptions{seeds: p.run.opt.Seeds, id: p.name(), group: groupOf(h), topics: topics})
+	m, err := p.library.(subscriber).member(memberOptions{seeds: p.run.opt.Seeds, id: p.name(), group: groupOf(h), topics: topics,
+		near: p.placement()})
 	if err != nil {
 		return err
 	}
@@ -160,7 +161,8 @@ func (f franz) member(o memberOptions) (member, error) {
 	m := &franzMember{moves: map[topicPartition]bool{}}
 	note := func(_ context.Context, _ *kgo.Client, parts map[string][]int32) { m.note(parts) }
 	var err error
-	m.client, err = kgo.NewClient(f.options(o.seeds, o.id, append(f.reading(), kgo.ConsumerGroup(o.group), kgo.ConsumeTopics(o.topics...),
+	m.client, err = kgo.NewClient(f.options(o.seeds, o.id, append(f.reading(o.near),
+		kgo.ConsumerGroup(o.group), kgo.ConsumeTopics(o.topics...),
 		kgo.SessionTimeout(sessionTimeout), kgo.RebalanceTimeout(rebalanceTimeout), kgo.HeartbeatInterval(heartbeatInterval),
 		kgo.AutoCommitInterval(autoCommitInterval), kgo.RetryTimeout(requestTimeout),
 		kgo.OnPartitionsAssigned(note), kgo.OnPartitionsRevoked(note), kgo.OnPartitionsLost(note))...)...)
