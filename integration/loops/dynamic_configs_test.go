@@ -64,6 +64,27 @@ func TestDynamicConfigsTakeEffectAndSurviveRestarts(t *testing.T) {
 	awaitExpiry(t, c, "kept")
 }
 
+func TestClusterWideUncleanElectionEndsAnOutage(t *testing.T) {
+	c := start(t, 3, harness.Options{})
+	assigned(t, c, "pair", [][]int{{1, 2}})
+	inSync(t, c, "pair")
+	await := func(what string, done func(partitionView) bool) {
+		t.Helper()
+		eventually(t, time.Minute, what, func() bool {
+			all, err := fetchView(t.Context(), c.Node(3), "pair")
+			return err == nil && len(all) == 1 && done(all[0])
+		})
+	}
+	require.NoError(t, c.Node(2).Kill())
+	await("node 2 leaves the ISR", func(p partitionView) bool { return slices.Equal(p.isr, []int{1}) })
+	require.NoError(t, c.Node(1).Kill())
+	require.NoError(t, c.Node(2).Start())
+	require.NoError(t, c.Node(2).WaitReady(t.Context()))
+	await("the partition is offline", func(p partitionView) bool { return p.leader < 0 })
+	cordwood(t, c, []int{0}, "cluster", "config", "--timeout", "1m", "unclean.leader.election.enable=true")
+	await("node 2 leads", func(p partitionView) bool { return p.leader == 2 })
+}
+
 // produceSized writes one uncompressed record with a value of size bytes.
 func produceSized(t *testing.T, c *harness.Cluster, topic string, size int) error {
 	t.Helper()
