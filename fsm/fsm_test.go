@@ -501,6 +501,33 @@ func TestReadsSnapshotWithDynamicTopicDefaults(t *testing.T) {
 	require.Equal(t, want, goldenSnapshot(t, "testdata/snapshot-1-level-10-configs", f).Image().DynamicConfigs(1))
 }
 
+// The golden file never changes: every later version must read it.
+func TestReadsSnapshotWithOperations(t *testing.T) {
+	f, id := New(Options{}), record.PartitionID{Topic: topic(1)}
+	apply := func(cmd metadata.Command) metadata.Result {
+		r := f.Apply(entry(t, f.Image().Index()+1, cmd)).(metadata.Result)
+		require.NoError(t, errors.Join(append(r.Items, r.Err)...))
+		return r
+	}
+	apply(&metadata.SetCluster{ClusterID: "cluster", Level: metadata.OperationsLevel})
+	for _, node := range []int32{1, 2, 3} {
+		apply(&metadata.UnfenceBroker{Broker: metadata.BrokerEpoch{ID: node, Epoch: apply(register(node, metadata.OperationsLevel)).Epoch}})
+	}
+	apply(&metadata.CreateTopics{Topics: []metadata.NewTopic{{ID: id.Topic, Name: "t", Assignment: [][]int32{{1}, {1}}}}})
+	apply(&metadata.SetContinuousBalancing{Setting: metadata.ContinuousBalancing{Enabled: true, Rate: 7}})
+	spec := metadata.OperationSpec{Kind: metadata.OperationDecommission, Node: 3, Rate: 5, Began: 9}
+	apply(&metadata.AdvanceOperation{ID: apply(&metadata.BeginOperation{Spec: spec}).Index, End: true})
+	spec.Node = 1
+	plan := metadata.OperationPlan{Pending: []metadata.PlannedMove{
+		{Partition: id, From: []int32{1}, To: []int32{2}, Bytes: 3},
+		{Partition: record.PartitionID{Topic: id.Topic, Partition: 1}, From: []int32{1}, To: []int32{2}},
+	}}
+	apply(&metadata.AdvanceOperation{ID: apply(&metadata.BeginOperation{Spec: spec, Plan: plan}).Index, Start: []record.PartitionID{id}})
+	image := goldenSnapshot(t, "testdata/snapshot-1-level-10", f).Image()
+	require.Equal(t, f.Image().RunningOperation(), image.RunningOperation())
+	require.True(t, image.Retired("d3") && image.ContinuousBalancing().Enabled)
+}
+
 // goldenSnapshot compares a snapshot of f with a golden file, and returns the FSM restored from that file.
 func goldenSnapshot(t *testing.T, file string, f *FSM) *FSM {
 	t.Helper()

@@ -77,6 +77,14 @@ func (s *State) dispatch(index uint64, cmd Command) Result {
 		return Result{Items: each(c.Quotas, s.alterQuotas)}
 	case *BanDirectories:
 		return Result{Err: s.banDirectories(c)}
+	case *BeginOperation:
+		return Result{Err: s.beginOperation(index, c)}
+	case *AdvanceOperation:
+		return Result{Err: s.advanceOperation(c)}
+	case *AlterOperation:
+		return Result{Err: s.alterOperation(c)}
+	case *SetContinuousBalancing:
+		return Result{Err: s.setContinuousBalancing(c)}
 	case *FinishChange:
 		return Result{Items: each(c.Items, s.finishChange)}
 	}

@@ -79,6 +79,8 @@ func (i *Image) CheckRegistration(c *RegisterBroker) error {
 			b.ID, b.Version, b.MinLevel, b.MaxLevel, i.level)
 	case banned:
 		return reject(ErrInvalidRequest, "the cluster was recovered without data directory %s of node %d", b.DirectoryID, b.ID)
+	case i.Retired(b.DirectoryID):
+		return reject(ErrInvalidRequest, "node %d was decommissioned with data directory %s", b.ID, b.DirectoryID)
 	case late:
 		return reject(ErrLateIncarnation, "a newer process of node %d has registered with broker epoch %d", b.ID, old.Epoch)
 	case secondProcess:
@@ -209,11 +211,16 @@ func (s *State) unregisterBroker(c *UnregisterBroker) error {
 	if held := s.head.hosted(c.ID); len(held) > 0 {
 		return reject(ErrHoldsReplicas, "node %d holds %d: %s", c.ID, len(held), s.namePartitions(held))
 	}
-	s.head.brokers.Delete(c.ID)
-	s.head.brokerConfigs.Delete(c.ID)
-	s.pending.brokers[c.ID] = struct{}{}
-	s.brokerEvent(EventBrokerUnregistered, c.ID, "broker epoch %d", b.Epoch)
+	s.removeBroker(b)
 	return nil
+}
+
+// removeBroker deletes a broker that holds no replica.
+func (s *State) removeBroker(b *Broker) {
+	s.head.brokers.Delete(b.ID)
+	s.head.brokerConfigs.Delete(b.ID)
+	s.pending.brokers[b.ID] = struct{}{}
+	s.brokerEvent(EventBrokerUnregistered, b.ID, "broker epoch %d", b.Epoch)
 }
 
 // namePartitions formats partition names, truncating a long list.

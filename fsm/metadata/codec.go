@@ -55,6 +55,11 @@ var commandKinds = map[Kind]struct {
 	KindAlterAccessRules:   {1, AccessLevel, func() Command { return new(AlterAccessRules) }},
 	KindAlterQuotas:        {1, AccessLevel, func() Command { return new(AlterQuotas) }},
 	KindBanDirectories:     {1, MembershipLevel, func() Command { return new(BanDirectories) }},
+
+	KindBeginOperation:         {1, OperationsLevel, func() Command { return new(BeginOperation) }},
+	KindAdvanceOperation:       {1, OperationsLevel, func() Command { return new(AdvanceOperation) }},
+	KindAlterOperation:         {1, OperationsLevel, func() Command { return new(AlterOperation) }},
+	KindSetContinuousBalancing: {1, OperationsLevel, func() Command { return new(SetContinuousBalancing) }},
 }
 
 // EncodeCommand writes a command for the raft log.

@@ -86,6 +86,14 @@ func drawCommand(t *rapid.T, kind Kind) Command {
 		return drawn[AlterQuotas](t)
 	case KindBanDirectories:
 		return drawn[BanDirectories](t)
+	case KindBeginOperation:
+		return drawn[BeginOperation](t)
+	case KindAdvanceOperation:
+		return drawn[AdvanceOperation](t)
+	case KindAlterOperation:
+		return drawn[AlterOperation](t)
+	case KindSetContinuousBalancing:
+		return drawn[SetContinuousBalancing](t)
 	}
 	t.Fatalf("kind %d has no generator", kind)
 	return nil
@@ -174,12 +182,12 @@ func samples(level int32) []Command {
 	case TransactionsLevel:
 		return nil
 	case OperationsLevel:
-		return []Command{
+		return append([]Command{
 			&AlterBrokerConfigs{Brokers: []BrokerConfigChange{
 				{Broker: 2, Set: map[string]string{SettingLogLevel: "debug"}},
 				{Broker: NoNode, Remove: []string{SettingMinISR}, StaticMinISR: 2},
 			}, Request: RequestID{0xab}},
-		}
+		}, operationSamples()...)
 	case MembershipLevel:
 		return []Command{&BanDirectories{Bans: []DirectoryBan{{DirectoryID: "d", Voter: true}, {DirectoryID: "e"}}}}
 	}

@@ -53,6 +53,12 @@ const (
 
 	// Since metadata level 8.
 	KindBanDirectories Kind = 29
+
+	// Since metadata level 10.
+	KindBeginOperation         Kind = 30
+	KindAdvanceOperation       Kind = 31
+	KindAlterOperation         Kind = 32
+	KindSetContinuousBalancing Kind = 33
 )
 
 // RequestID makes a client's request idempotent: a retry gets the cached result. The cache is bounded. The zero value disables it.

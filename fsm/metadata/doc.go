@@ -16,7 +16,8 @@
 // Partition (types.go) is the record of one partition: its replicas, leader, ISR and epochs. State.commit (transition.go) stores every
 // change of one, so that the ELR and the epochs follow the same rules everywhere. Leader eligibility is decided in election.go (ISR
 // rule), quorum*.go (quorum rule) and safety.go (unsafe elections). change.go, finish.go and reassign.go change the
-// commit rule, durability and replicas, in several records.
+// commit rule, durability and replicas, in several records. operation*.go hold the plan of a balance or decommission, and start its
+// reassignments.
 //
 // # Invariants
 //

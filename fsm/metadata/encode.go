@@ -16,7 +16,7 @@ import (
 
 // The state in a snapshot is a sequence of frames: a type byte, the length of the body as big-endian uint32, a JSON body. The head
 // comes first, then brokers, topics, cached results, broker and group configs, users, ACLs, quotas and bans in the order of their keys,
-// so that equal states are equal bytes, and an end frame that counts the others.
+// so that equal states are equal bytes, then the operations, and an end frame that counts the others.
 const (
 	frameHead         = 1
 	frameBroker       = 2
@@ -28,6 +28,7 @@ const (
 	frameRule         = 8  // since metadata level 7
 	frameQuota        = 9  // since metadata level 7
 	frameBan          = 10 // since metadata level 8
+	frameOperations   = 11 // since metadata level 10
 	frameEnd          = 255
 )
 
@@ -107,6 +108,9 @@ func (s *State) Encode(w io.Writer) error {
 	}
 	for _, id := range slices.Sorted(maps.Keys(s.head.bans)) {
 		e.frame(frameBan, s.head.bans[id])
+	}
+	if !s.head.operations.isZero() {
+		e.frame(frameOperations, s.head.operations)
 	}
 	e.frame(frameEnd, endFrame{e.count})
 	if e.err == nil {
@@ -227,6 +231,8 @@ func (d *stateReader) next() (done bool, err error) {
 		return false, d.quota(body)
 	case frameBan:
 		return false, d.ban(body)
+	case frameOperations:
+		return false, d.operations(body)
 	case frameEnd:
 		return true, d.end(body)
 	}
@@ -373,6 +379,18 @@ func (d *stateReader) ban(body []byte) error {
 		d.s.head.bans = map[string]DirectoryBan{}
 	}
 	d.s.head.bans[ban.DirectoryID] = ban
+	return nil
+}
+
+func (d *stateReader) operations(body []byte) error {
+	var o operations
+	if err := frameBody(body, &o); err != nil {
+		return err
+	}
+	if o.isZero() || !d.s.head.operations.isZero() {
+		return fmt.Errorf("%w: the operations are empty or duplicated", ErrCorruptState)
+	}
+	d.s.head.operations = o
 	return nil
 }
 

@@ -31,6 +31,10 @@ const (
 	EventReassignJoint      = "ReassignmentJoint" // joint consensus has begun
 	EventReassigned         = "ReassignmentFinished"
 	EventReassignCancelled  = "ReassignmentCancelled"
+
+	EventOperationBegun     = "OperationBegun" // a balance or a decommission
+	EventOperationFinished  = "OperationFinished"
+	EventOperationCancelled = "OperationCancelled"
 )
 
 // Event is an outcome of applying a command that operators should see.

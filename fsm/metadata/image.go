@@ -31,6 +31,8 @@ type Image struct {
 
 	bans map[string]DirectoryBan // by directory id; shared between images, so replaced on every change
 
+	operations operations
+
 	topics *btree.Map[string, *Topic]
 	names  *btree.Map[string, string] // topic names by the bytes of the topic id
 

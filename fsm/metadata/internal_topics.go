@@ -49,11 +49,7 @@ type InternalShape struct {
 // ShapeOfInternal returns the InternalShape for the current cluster size, including fenced brokers, which are expected back. rule is
 // the cluster's commit rule for three replicas; with fewer it is isr.
 func ShapeOfInternal(i *Image, rule CommitRule) InternalShape {
-	registered := 0
-	for range i.Brokers() {
-		registered++
-	}
-	s := InternalShape{Replicas: min(internalReplicas, registered), Rule: RuleISR}
+	s := InternalShape{Replicas: min(internalReplicas, i.PlaceableBrokers()), Rule: RuleISR}
 	if s.MinISR = DefaultMinISR(s.Replicas); s.Replicas >= internalReplicas {
 		s.Rule = rule
 	}
@@ -89,11 +85,11 @@ func NewInternalTopicWithID(i *Image, id record.TopicID, name string, rule Commi
 }
 
 // excludedAfter returns p.Excluded after a reassignment to target. Automatic growth never removes a replica, so a target that does
-// is an operator's, and every registered node outside it was left out on purpose.
+// is an operator's, and every registered node outside it was left out on purpose. A balance or decommission excludes no node.
 func (s *State) excludedAfter(p *Partition, target []int32) map[int32]string {
 	removes := slices.ContainsFunc(p.Members, func(m Replica) bool { return !slices.Contains(target, m.ID) })
 	wouldGrow := len(target) < internalReplicas && InternalTopic(s.head.TopicByID(p.ID.Topic).Name)
-	if s.head.level < MembershipLevel || !removes || !wouldGrow {
+	if s.head.level < MembershipLevel || !removes || !wouldGrow || s.head.startedByOperation(p.ID, target) {
 		return p.Excluded
 	}
 	excluded := map[int32]string{}

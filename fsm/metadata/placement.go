@@ -7,15 +7,17 @@ import (
 
 // Place assigns replicas to partitions. Leaders and followers are spread evenly, and over racks where every node names one. Nodes that
 // may lead come first; fenced ones are taken, as last replicas, only where the others are too few. Start is a random number from the
-// proposer; it decides where the pattern begins.
+// proposer; it decides where the pattern begins. A node that is being decommissioned is left out.
 //
 // Errors are ErrInvalidPartitions and ErrInvalidReplication, with the requested and possible values.
 func Place(i *Image, partitions, replication int, start uint64) ([][]int32, error) {
 	var ready, spare []*Broker
 	for b := range i.Brokers() {
-		if b.MayLead() {
+		switch {
+		case i.Decommissioning(b.ID):
+		case b.MayLead():
 			ready = append(ready, b)
-		} else {
+		default:
 			spare = append(spare, b)
 		}
 	}
@@ -25,6 +27,9 @@ func Place(i *Image, partitions, replication int, start uint64) ([][]int32, erro
 		return nil, reject(ErrInvalidPartitions, "%d partitions requested, 1 to %d are allowed", partitions, MaxPartitions)
 	case replication < 1:
 		return nil, reject(ErrInvalidReplication, "replication factor %d requested, at least 1 is needed", replication)
+	case replication > registered && registered < i.brokers.Len():
+		return nil, reject(ErrInvalidReplication, "replication factor %d requested, %d nodes are left after %s",
+			replication, registered, i.RunningOperation().Title())
 	case replication > registered:
 		return nil, reject(ErrInvalidReplication, "replication factor %d requested, %d nodes are registered", replication, registered)
 	case len(ready) == 0:

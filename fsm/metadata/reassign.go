@@ -79,6 +79,9 @@ func (s *State) checkTarget(p *Partition, r *Reassignment) error {
 		if s.head.Broker(id) == nil {
 			return reject(ErrInvalidAssignment, "node %d is not registered", id)
 		}
+		if err := s.head.CheckNewReplica(id); err != nil && !p.IsReplica(id) {
+			return err
+		}
 		if slices.Contains(target[:i], id) {
 			return reject(ErrInvalidAssignment, "node %d stands twice in %v", id, target)
 		}

@@ -37,6 +37,7 @@ var reasons = []struct {
 	{14, ErrStaleBrokerEpoch}, {15, ErrBrokerNotRegistered}, {16, ErrDuplicateBroker}, {17, ErrLateIncarnation},
 	{18, ErrHoldsReplicas}, {19, ErrNotEligible}, {20, ErrElectionNotNeeded}, {21, ErrLevel},
 	{22, ErrNoReassignment}, {23, ErrChangeUnderWay}, {24, ErrUnknownUser}, {25, ErrInvalidUser}, {26, ErrLastSuper},
+	{27, ErrOperationRunning}, {28, ErrNoOperation}, {29, ErrInfeasible},
 }
 
 // storedError is a Refusal in a snapshot; number 0 is success.

@@ -16,6 +16,8 @@ type NodeLoad struct {
 // Resize changes the number of replicas of every partition and moves as little as it can. The order remains, and with it the preferred
 // leader; nodes that are down are removed first, then the last ones. New replicas come on nodes of racks that the partition is not on
 // yet, and among those on the ones with fewest replicas. Errors wrap ErrInvalidReplication.
+//
+// Deprecated: Layout.Resize in package fsm/control also considers sizes and free disk space.
 func Resize(partitions [][]int32, replication int, nodes []NodeLoad) ([][]int32, error) {
 	up := 0
 	for _, n := range nodes {

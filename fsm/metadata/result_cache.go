@@ -113,6 +113,12 @@ func requestID(cmd Command) RequestID {
 		return c.Request
 	case *Reassign:
 		return c.Request
+	case *BeginOperation:
+		return c.Request
+	case *AlterOperation:
+		return c.Request
+	case *SetContinuousBalancing:
+		return c.Request
 	}
 	return RequestID{}
 }

@@ -129,6 +129,9 @@ func (s *State) checkAssignment(assignment [][]int32, factor int) error {
 			if b == nil {
 				return reject(ErrInvalidAssignment, "node %d is not registered", id)
 			}
+			if err := s.head.CheckNewReplica(id); err != nil {
+				return err
+			}
 			if slices.Contains(replicas[:j], id) {
 				return reject(ErrInvalidAssignment, "node %d stands twice in %v", id, replicas)
 			}
