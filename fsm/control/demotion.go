@@ -30,22 +30,27 @@ func setFlag(set map[int32]int64, broker metadata.BrokerEpoch, in bool) (changed
 
 // pruneBrokerStatus drops the status reported under stale broker epochs.
 func (d *Reconciler) pruneBrokerStatus(image *metadata.Image) {
+	d.leaving = nil
+	if op := image.RunningOperation(); op != nil && op.Kind == metadata.OperationDecommission {
+		d.leaving = []int32{op.Node}
+	}
 	for _, set := range []map[int32]int64{d.full, d.drained} {
 		maps.DeleteFunc(set, func(id int32, epoch int64) bool { return image.BrokerEpoch(id) != epoch })
 	}
 	maps.DeleteFunc(d.diskLatencies, func(id int32, p *diskLatency) bool { return image.BrokerEpoch(id) != p.epoch })
 }
 
-// isDemoted reports whether a node should lead nothing, because it is drained or its disk is full or slow.
+// isDemoted reports whether a node should lead nothing, because it is drained, is being decommissioned, or its disk is full or slow.
 func (d *Reconciler) isDemoted(node int32) bool {
 	_, full := d.full[node]
 	_, drained := d.drained[node]
-	return full || drained || d.isDiskDemoted(node)
+	return full || drained || slices.Contains(d.leaving, node) || d.isDiskDemoted(node)
 }
 
 // demotedBrokers returns the nodes that should lead nothing, sorted.
 func (d *Reconciler) demotedBrokers() []int32 {
 	ids := slices.AppendSeq(slices.Collect(maps.Keys(d.full)), maps.Keys(d.drained))
+	ids = append(ids, d.leaving...)
 	for id := range d.diskLatencies {
 		if d.isDiskDemoted(id) {
 			ids = append(ids, id)
@@ -87,3 +92,6 @@ func (l *planner) replacementLeader(p *metadata.Partition) int32 {
 	}
 	return metadata.NoNode
 }
+
+// AnyDemoted reports whether some node should lead nothing.
+func (d *Reconciler) AnyDemoted() bool { return len(d.demotedBrokers()) > 0 }

@@ -17,9 +17,12 @@
 // election that prefers the transferee. demotion.go moves leadership off drained brokers and full or slow disks; elect.go serves
 // ElectLeaders.
 //
+// A balance or decommission has two parts. Layout computes the moves (layout*.go), which are stored in the metadata. Balancer starts them a
+// few at a time (balancer.go), and reports progress and stalls (progress.go).
+//
 // Plans are level-triggered and may be stale: every command carries the epochs it was planned from, and the state machine
 // (fsm/metadata) validates it again. So nothing here may be the only guard of a safety rule.
 //
-// The package is pure: no goroutines, locks, clock or logging, and no plan depends on map order. Neither Reconciler nor Sessions is safe
-// for concurrent use.
+// The package is pure: no goroutines, locks, clock or logging, and no plan depends on map order. None of its types is safe for
+// concurrent use.
 package control

@@ -95,6 +95,24 @@ func (l *planner) preferred(p *metadata.Partition) {
 	}
 }
 
+// MisplacedLeaders counts the partitions whose leadership has yet to move to the preferred replica.
+func (d *Reconciler) MisplacedLeaders(image *metadata.Image) (n int) {
+	for t := range image.Topics() {
+		for _, p := range t.Partitions {
+			if p.Leader == p.Replicas[0] {
+				continue
+			}
+			if _, pinned := d.pinned[p.ID]; !pinned && !d.isDemoted(p.Replicas[0]) && image.Broker(p.Replicas[0]).MayLead() {
+				n++
+			}
+		}
+	}
+	return n
+}
+
+// ReleaseLeaders lets the leaderships that operators have placed by hand return to the preferred replicas.
+func (d *Reconciler) ReleaseLeaders() { clear(d.pinned) }
+
 // moveByQuorum plans a transfer if it is valid and the partition is not backing off.
 func (l *planner) moveByQuorum(p *metadata.Partition, target int32) {
 	if l.moves[p.ID] == nil && l.transfers[p.ID] == nil && !l.now.Before(l.moveBackoff[p.ID].until) &&

@@ -35,6 +35,7 @@ type Reconciler struct {
 	full          map[int32]int64                           // broker epochs of brokers with a full disk
 	drained       map[int32]int64                           // broker epochs of drained brokers
 	diskLatencies map[int32]*diskLatency
+	leaving       []int32 // the node that is being decommissioned, if any
 
 	// Operator requests.
 	forced map[record.PartitionID]int32 // an unclean election of this replica; NoNode: of any

@@ -17,6 +17,29 @@ var Checks = []Mutant{
 		{logstore, `d.copied = !o.Same(id)`, `d.copied = false && !o.Same(id)`},
 	}},
 
+	// Balances and decommissions.
+	{"retireEarly", "a decommission removes a node that still holds replicas", []Edit{
+		{metadata, `if count := s.head.ReplicaCountOf(op.Node); count > 0 {`, `if count := s.head.ReplicaCountOf(op.Node); count < 0 {`},
+	}},
+	{"retireVoter", "a decommission removes a node that is still a raft voter", []Edit{
+		{control, `return !o.Votes && (o.MisplacedLeaders == 0`, `return (o.MisplacedLeaders == 0`},
+	}},
+	{"retiredReturns", "a decommissioned directory registers again", []Edit{
+		{metadata, `case i.Retired(b.DirectoryID):`, `case false:`},
+	}},
+	{"placeOnLeaving", "a node that is being decommissioned gets new replicas", []Edit{
+		{metadata, `if i.Decommissioning(node) { return reject(`, `if false { return reject(`},
+	}},
+	{"staleMove", "a planned move overrides a later reassignment", []Edit{
+		{metadata, `if s.head.Obsolete(&m) || len`, `if s.head.Partition(m.Partition) == nil || len`},
+	}},
+	{"staleStep", "a delayed step of one operation applies to the next", []Edit{
+		{metadata, `running == nil || running.ID != id`, `running == nil`},
+	}},
+	{"fillDisk", "a move starts although its target's disk has filled since the plan", []Edit{
+		{control, `case u.Room-reserved[id] <= size:`, `case u.Room-reserved[id] <= size && false:`},
+	}},
+
 	// Commit: when a record counts as committed.
 	{"noMinISR", "records commit although the ISR is smaller than min.insync.replicas", []Edit{
 		{partition, `if len(l.rec.ISR) < int(l.rec.MinISR) { return 0, false }`, ``},

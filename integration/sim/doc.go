@@ -18,7 +18,7 @@
 // write to (txn_cluster.go, txn_schedule.go). Its invariants are in txn_invariants.go.
 //
 // Besides random schedules there are written ones (script.go): the adversarial scenarios of the protocol, TestS01 and following, and
-// planned changes of leaders.
+// planned changes of leaders. operations_test.go simulates balances and decommissions of many partitions, without logs.
 //
 // Never decide here what the code under test decides: a copy would hide its faults.
 package sim

@@ -1,0 +1,158 @@
+package control
+
+import (
+	"fmt"
+	"slices"
+	"time"
+
+	"cordwood/fsm/metadata"
+	"cordwood/logstore/record"
+)
+
+const (
+	stallAfter = 30 * time.Second // without progress, if no cause is known
+	maxStalls  = 10               // reasons that are reported
+	// minObserved is how long the speed of an operation is observed before it counts for the estimate.
+	minObserved = 3 * time.Second
+)
+
+// Progress is the state of an operation, for display.
+type Progress struct {
+	Done, Total metadata.Tally // Done.Bytes includes partial copies
+	Left        time.Duration  // estimate; negative if unknown
+	Stalls      []string       // why moves, or the whole operation, wait
+}
+
+// sample is the progress at one time.
+type sample struct {
+	at   time.Time
+	done metadata.Tally
+}
+
+// copyProgress records when the added replicas of a move last changed their size.
+type copyProgress struct {
+	bytes int64
+	since time.Time
+}
+
+func (r *run) stall(reasons ...string) {
+	for _, why := range reasons {
+		if len(r.stalls) < maxStalls && !slices.Contains(r.stalls, why) {
+			r.stalls = append(r.stalls, why)
+		}
+	}
+}
+
+// watchCopies reports the active moves that do not advance.
+func (r *run) watchCopies(image *metadata.Image, active []metadata.PlannedMove, usage Usage, now time.Time) {
+	copies := make(map[record.PartitionID]copyProgress, len(active))
+	for i := range active {
+		m := &active[i]
+		c := copyProgress{since: now}
+		for _, id := range m.Added() {
+			c.bytes += usage[id].Sizes[m.Partition]
+		}
+		if last, known := r.copies[m.Partition]; known && last.bytes == c.bytes {
+			c = last
+		}
+		copies[m.Partition] = c
+		p := image.Partition(m.Partition)
+		if why := whyNotCopying(image, m); why != "" {
+			r.stall(why)
+		} else if now.Sub(c.since) >= stallAfter {
+			r.stall(whyNoProgress(image, p, m, usage))
+		}
+	}
+	r.copies = copies
+}
+
+func whyNoProgress(image *metadata.Image, p *metadata.Partition, m *metadata.PlannedMove, usage Usage) string {
+	for _, id := range m.To {
+		if !image.Broker(id).MayLead() {
+			return nodeDown(id)
+		}
+		if u, reported := usage[id]; reported && u.Room == 0 && !slices.Contains(m.From, id) {
+			return fmt.Sprintf("node %d has too little free disk space", id)
+		}
+	}
+	return fmt.Sprintf("%s has not advanced for %s: leader %d, ISR %v, target %v", partitionName(image, p), stallAfter, p.Leader, p.ISR, m.To)
+}
+
+// copied returns how many bytes of a move a node has.
+func copied(m *metadata.PlannedMove, node int32, usage Usage) int64 {
+	return min(m.Bytes, usage[node].Sizes[m.Partition])
+}
+
+func doneOf(image *metadata.Image, op *metadata.Operation, usage Usage) metadata.Tally {
+	done := op.Done
+	for i := range op.Active {
+		m := &op.Active[i]
+		if !image.Moving(m) {
+			done.Add(*m)
+			continue
+		}
+		for _, id := range m.Added() {
+			done.Bytes += copied(m, id, usage)
+		}
+	}
+	return done
+}
+
+// Stalls returns why moves waited in the last call of Next. The slice must not be changed.
+func (b *Balancer) Stalls() []string { return b.run.stalls }
+
+// Progress describes the latest operation of an image, which must have one.
+func (b *Balancer) Progress(image *metadata.Image, usage Usage, now time.Time) Progress {
+	op := image.LatestOperation()
+	p := Progress{Done: doneOf(image, op, usage), Total: metadata.Tally{
+		Moves: op.Done.Moves + op.Later.Moves, Bytes: op.Done.Bytes + op.Later.Bytes,
+	}}
+	p.Total.Add(op.Active...)
+	p.Total.Add(op.Pending...)
+	if op.State != metadata.OperationRunning {
+		return p
+	}
+	p.Left = CopyTime(image, slices.Concat(op.Active, op.Pending), usage, op.Rate)
+	if b.run.id != op.ID {
+		return p
+	}
+	p.Stalls = slices.Clone(b.run.stalls)
+	// The throttle gives a lower bound. Slow disks, or many small moves, show in the speed so far.
+	elapsed, first := now.Sub(b.run.first.at), b.run.first.done
+	did, left := float64(p.Done.Bytes-first.Bytes), float64(p.Total.Bytes-p.Done.Bytes)
+	if left == 0 {
+		did, left = float64(p.Done.Moves-first.Moves), float64(p.Total.Moves-p.Done.Moves)
+	}
+	if elapsed >= minObserved && did > 0 {
+		p.Left = max(p.Left, seconds(elapsed.Seconds()*left/did))
+	}
+	if len(p.Stalls) > 0 {
+		p.Left = -1
+	}
+	return p
+}
+
+// CopyTime returns how long the busiest node needs for its part of the moves at a rate. It is negative without a rate.
+func CopyTime(image *metadata.Image, moves []metadata.PlannedMove, usage Usage, rate int64) time.Duration {
+	if rate == 0 {
+		return -1
+	}
+	sent, received, most := map[int32]int64{}, map[int32]int64{}, int64(0)
+	for i := range moves {
+		m := &moves[i]
+		p := image.Partition(m.Partition)
+		if p == nil {
+			continue
+		}
+		for _, id := range m.Added() {
+			left := m.Bytes - copied(m, id, usage)
+			sent[p.Leader] += left
+			received[id] += left
+			most = max(most, sent[p.Leader], received[id])
+		}
+	}
+	return seconds(float64(most) / float64(rate))
+}
+
+// seconds converts without overflow.
+func seconds(s float64) time.Duration { return time.Duration(min(s, 1e9) * float64(time.Second)) }
