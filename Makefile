@@ -16,7 +16,7 @@ BUDGET  ?= 5m
 MUTANTS ?=
 PAGE    ?=
 LOADED   = TestKilledNodes|TestRollingRestart|TestPowerLoss|TestLiveChanges
-MEASURED = TestPausedFollower|TestCrowd|TestMorePartitions
+MEASURED = TestLatencyDuringBalance|TestDecommissionOfDead|TestPausedFollower|TestCrowd|TestMorePartitions
 LOOP     = go test -tags "hashicorpmetrics integration" -count 1 -timeout 60m ./integration/loops -v
 RELEASED = TestReleasedData|TestPreviousVersion
 # Most tests wait for timers, so more of them run at once than there are cores.
@@ -216,6 +216,10 @@ descriptors: build ## 18,000 partitions on three nodes with 5,000 file descripto
 live-changes: build ## change commit rule, durability and replicas under load, killing a node at each step
 	$(LOOP) -run TestLiveChanges -rounds $(ROUNDS) -seed $(SEED)
 
+.PHONY: scaling
+scaling: build ## under load, grow from three nodes to five, balance, and decommission two, killing the controller at each step
+	$(LOOP) -run 'TestGrowBalance|TestDecommissionOfDead' -scaling-partitions 120
+
 .PHONY: safety-predictions
 safety-predictions: build ## compare the predictions of topic safety --if-down with what happens
 	$(LOOP) -run TestWhatIf -rounds $(ROUNDS) -seed $(SEED)
@@ -313,6 +317,11 @@ peers: build ## run the same load on Apache Kafka and on Cordwood (PEERS=-short,
 assignors: ## assign the partitions of large consumer groups with Kafka's assignor and with ours (needs Java and Maven)
 	$(KAFKA) install
 	go run ./integration/peers -assignors
+
+.PHONY: bench-balance
+bench-balance: build ## measure the planner with 10,000 partitions, and a client's p99 during a balance, on an idle machine
+	go test ./fsm/control -run '^$$' -bench BenchmarkBalancePlan
+	$(LOOP) -run TestLatencyDuringBalance
 
 .PHONY: slow-follower
 slow-follower: ROUNDS = 5

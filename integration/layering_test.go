@@ -48,7 +48,7 @@ var rules = []rule{
 		"handlers use logs and replicas only through the interfaces in deps.go"},
 	{"transport/api/apitest", "transport transport/api logstore/record fsm/metadata fsm/partition",
 		"tests of handlers run without logs and replicas"},
-	{"transport/client", "transport/dialect logstore/record fsm/access fsm/metadata fsm/promise fsm/group",
+	{"transport/client", "transport/dialect logstore/record fsm/access fsm/metadata fsm/control fsm/promise fsm/group",
 		"it knows a cluster only by its answers"},
 	{"transport/client/clienttest", "transport/dialect fsm/metadata fsm/group", "it only imitates the answers of a node"},
 	{"transport/admin", "", "it uses the node only through its own interfaces"},
@@ -58,7 +58,7 @@ var rules = []rule{
 	{"transport/rpc", "transport transport/certs", "it sends requests to other nodes and does not know what they mean"},
 	{"transport", "transport/internal/limit logstore/record transport/certs", "connections do not know what the requests on them mean"},
 
-	{"cluster/broker", "cluster/ transport/ configs fsm/access fsm/metadata fsm/partition fsm/group fsm/txn logstore/",
+	{"cluster/broker", "cluster/ transport/ configs fsm/access fsm/metadata fsm/control fsm/partition fsm/group fsm/txn logstore/",
 		"it connects the parts of a node, and does not depend on commands or tests"},
 	{"cluster/controller/internal/raftstore", "logstore/vfs", "it stores raft's entries without interpreting them"},
 	{"cluster/controller", "cluster/controller/internal/ cluster/loop fsm/ logstore/ transport/certs transport/dialect",

@@ -174,8 +174,11 @@ func (b *Broker) run(ctx context.Context) error {
 	b.loops.Go(func() { joined <- b.join(starting, running) })
 	err := b.waitForEnd(ctx, joined)
 	cancel()
-	if err == nil {
+	switch {
+	case err == nil:
 		b.drain()
+	case errors.Is(err, controller.ErrRetired):
+		err = b.retire()
 	}
 	stop()
 	return errors.Join(err, b.close(err == nil))

@@ -67,7 +67,8 @@ func (f *formerLeaders) remaining(id record.PartitionID, self int32, image *meta
 	defer f.mu.Unlock()
 	maps.DeleteFunc(f.leases[id], func(node int32, l formerLease) bool {
 		b := image.Broker(node)
-		return node == self || b == nil || b.Fenced || !now.Before(l.expires)
+		// A node that is not registered may have been decommissioned while its session was valid.
+		return node == self || b != nil && b.Fenced || !now.Before(l.expires)
 	})
 	return maps.Clone(f.leases[id])
 }

@@ -94,6 +94,8 @@ func (b *Broker) open(ctx context.Context) error {
 			return renewErr
 		}
 		return err
+	case errors.Is(err, controller.ErrRetired):
+		return b.retire()
 	case errors.Is(err, controller.ErrUnwanted):
 		return explain(err, "node.data_dir %s: %v", b.cfg.Node.DataDir, err)
 	case err != nil:
@@ -116,7 +118,7 @@ func (b *Broker) newHandlers() *api.Handlers {
 		},
 		Metadata: &metadataView{b.controller, b.up}, Replicas: b.replicas, Controller: b.up.controller,
 		ProducerIDs: newProducerIDs(b.up, b.session.epoch.Load), Peers: peers{b.up}, Groups: b.groups, History: b.history.of,
-		Transactions: b.transactions, TxnPeers: newTxnPeers(b.up),
+		Transactions: b.transactions, TxnPeers: newTxnPeers(b.up), Operations: b.controller,
 		Login:   b.checker(),
 		TxnLogs: b.newTxnLogs(),
 		Removed: b.history.lastRemoved, IsolatedFor: b.isolatedFor, SessionExpired: b.expiry.expired,
@@ -138,6 +140,9 @@ func (b *Broker) openDir(ctx context.Context) error {
 	}
 	if err := b.fs.MkdirAll(b.cfg.Node.DataDir); err != nil {
 		return dirError(b.fs, b.cfg.Node.DataDir, err)
+	}
+	if err := b.checkNotRetired(); err != nil {
+		return err
 	}
 	limit := descriptorLimit()
 	b.files = shareDescriptors(limit, b.cfg.Limits.ConnectionsMax)
@@ -290,7 +295,7 @@ func (b *Broker) openController() error {
 		SessionTimeout: c.Cluster.SessionTimeout.Std(), InterBrokerListener: c.InterBrokerListener, Peers: b.peers,
 		Unclean:      b.allowsUncleanElection,
 		InternalRule: metadata.CommitRule(b.cfg.Topics.InternalCommitRule),
-		Publish:      b.published, OnFatal: func(err error) { b.die(b.clusterError(err)) }, FreeReserve: b.dir.FreeReserve,
+		Publish:      b.published, OnFatal: b.controllerFailed, FreeReserve: b.dir.FreeReserve, DiskUsage: b.diskUsage,
 		Directory: b.dir, OnDoubt: func(reason string) { b.startupBlocker.Store(&reason) },
 		Registerer: b.registry, Logger: b.log.With("component", "controller"),
 	})

@@ -23,6 +23,7 @@ const (
 	purposeLease   = "lease"
 	purposeAudit   = "audit"
 	purposeMeter   = "meter"
+	purposeUsage   = "usage"
 )
 
 // Versions of the requests that only nodes send: the newest that the codec knows.
@@ -32,6 +33,8 @@ const (
 	alterPartitionVersion = 3
 	allocateVersion       = 0
 	envelopeVersion       = 0
+
+	describeLogDirsVersion = 4 // the first with free space
 )
 
 // upstream sends requests to the active controller, which it looks up each time. It calls the local controller directly and a remote

@@ -18,6 +18,8 @@ import (
 // banOf returns how a directory is banned; empty if it is not.
 func (c *Controller) banOf(directoryID string) banKind {
 	switch ban, ok := c.Image().DirectoryBan(directoryID); {
+	case c.Image().Retired(directoryID):
+		return banRetired
 	case !ok:
 		return c.localBans[directoryID]
 	case ban.Voter:

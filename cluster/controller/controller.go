@@ -137,6 +137,7 @@ func (c *Controller) Start(ctx context.Context) error {
 	c.run(c.watchMajority)
 	c.run(c.watchdog)
 	c.run(c.watchCluster)
+	c.run(c.watchRetirement)
 	if !hasState {
 		c.run(c.bootstrapOrJoin)
 	}
@@ -199,6 +200,9 @@ func (c *Controller) publish(image *metadata.Image, delta metadata.Delta) {
 	c.applied.wake(image.Index())
 	if id := image.ClusterID(); id != "" && c.opt.ClusterID != "" && id != c.opt.ClusterID {
 		c.die(fmt.Errorf("this node's directory is of cluster %s, but raft's log is of cluster %s", c.opt.ClusterID, id))
+	}
+	if image.Retired(c.opt.DirectoryID) {
+		c.stopRetired()
 	}
 	if term := c.term.Load(); term != nil {
 		term.onDelta(delta)

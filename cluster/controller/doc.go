@@ -14,6 +14,7 @@
 //   - A node with raft state first checks whether its peers have seen a later state than its disk holds (restore_check.go,
 //     restore_decision.go). With a stale copy it rejoins as a new node, or waits.
 //   - A directory that a recovery has banned never votes again (recover.go, bans.go).
+//   - A node that is decommissioned hands over its vote, and stops once its directory is retired (decommission.go).
 //   - On becoming raft leader, watchLeadership starts a term (leadership.go, term.go). The term waits until all committed entries are
 //     applied, then serves until leadership is lost. None of its state outlives it.
 //   - If the leader's process dies, the other voters start an election immediately (failover.go). If it is only unresponsive, raft's
@@ -27,6 +28,8 @@
 //   - Propose replicates a command (propose.go, futures.go). Every node applies it and publishes a new image (machine.go); followers
 //     do so when they learn the commit index (commit_notify.go).
 //   - publish passes the delta to the term, which reconciles again if needed.
+//
+// A balance or decommission is planned on request (operation_requests.go), and advanced by a loop of the term (operation_manager.go).
 //
 // Never hold a lock across a proposal or a dial. Never block in publish: it runs on raft's FSM goroutine. Change metadata only
 // through commands.

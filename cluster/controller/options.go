@@ -11,6 +11,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"cordwood/fsm/control"
 	"cordwood/fsm/metadata"
 	"cordwood/transport/certs"
 )
@@ -73,6 +74,8 @@ type Options struct {
 	// Unclean reports whether a topic's own or default setting allows unclean elections (unclean.leader.election.enable).
 	// nil: never.
 	Unclean func(*metadata.Topic) bool
+	// DiskUsage asks a node, which may be this one, for its disk usage. nil: no balance or decommission can be planned.
+	DiskUsage func(ctx context.Context, node int32) (control.DiskUsage, error)
 	// InternalRule is the commit rule of internal topics with three replicas. RuleQuorum by default.
 	InternalRule metadata.CommitRule
 	// Publish receives every new image, in order, from one goroutine at a time. It must not block or call the controller, and may be
@@ -124,6 +127,11 @@ func (o *Options) setDefaults() {
 	}
 	if o.Unclean == nil {
 		o.Unclean = func(*metadata.Topic) bool { return false }
+	}
+	if o.DiskUsage == nil {
+		o.DiskUsage = func(context.Context, int32) (control.DiskUsage, error) {
+			return control.DiskUsage{}, errors.ErrUnsupported
+		}
 	}
 	if o.Directory == nil {
 		o.Directory = trustedDirectory{}

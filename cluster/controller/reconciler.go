@@ -118,6 +118,22 @@ func (k *reconciler) reassigning() int {
 	return k.planner.Reassigning()
 }
 
+// observe adds the state of leadership to the balancer's observations.
+func (k *reconciler) observe(image *metadata.Image, o *control.Observations) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	o.Demoted = k.planner.AnyDemoted()
+	if op := image.RunningOperation(); op != nil && len(op.Active)+len(op.Pending) == 0 {
+		o.MisplacedLeaders = k.planner.MisplacedLeaders(image)
+	}
+}
+
+func (k *reconciler) releaseLeaders() {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.planner.ReleaseLeaders()
+}
+
 func (k *reconciler) loop() {
 	timer := time.NewTimer(0)
 	defer timer.Stop()
@@ -160,8 +176,8 @@ func (k *reconciler) debounce() bool {
 
 // reconcile plans and proposes what is due. It returns the time of the next pass, or zero for the regular interval.
 func (k *reconciler) reconcile() time.Time {
-	image := k.term.c.Image()
 	k.mu.Lock()
+	image := k.term.c.Image() // under the lock: with an image older than the last delta, the pass would drop that delta's partitions
 	plan := k.planner.Next(image, time.Now())
 	k.mu.Unlock()
 	for _, w := range plan.Waiting {

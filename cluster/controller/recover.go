@@ -23,12 +23,14 @@ const (
 	bansChecksumKey = "sum"                  // JSON key of the checksum; all other keys are directory ids
 )
 
-// banKind is how a data directory is treated after the cluster was recovered without it.
+// banKind is how a data directory is treated after the cluster was recovered without it, or has decommissioned it.
 type banKind string
 
 const (
 	banVoter  banKind = "voter"  // must not start: it could form a majority of the old cluster with another voter
 	banMember banKind = "member" // its metadata may be ahead of the cluster's: it rejoins as a new node and keeps its logs
+
+	banRetired banKind = "retired" // it was decommissioned and must not start; never in bansFile
 )
 
 // readBans returns the bans of past recoveries by directory id. A corrupt file is ErrUnwanted: two voters missing from it could

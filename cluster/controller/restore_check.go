@@ -84,6 +84,8 @@ func (c *Controller) applyRestoreAction(step restoreAction, why string) error {
 	case restoreRejoin:
 		log.Warn("the data directory is not as this node left it: joining the cluster again and checking every log")
 		return ErrRejoin
+	case restoreRetired:
+		return ErrRetired
 	case restoreRefuse:
 		return fmt.Errorf("%w: %s", ErrUnwanted, why)
 	default:

@@ -37,6 +37,7 @@ const (
 	restoreRejoin                        // join as a new node, reusing the partition logs
 	restoreRefuse                        // another process uses the original, or a recovery has banned it
 	restoreWait                          // probe again: voting now could lose committed entries
+	restoreRetired                       // it was decommissioned
 )
 
 // restoreState is the input of decideRestore.
@@ -68,6 +69,8 @@ func decideRestore(f restoreState) (restoreAction, string) {
 	activeLeader := f.activeLeader()
 	v := f.countConfirmations()
 	switch f.ban() {
+	case banRetired:
+		return restoreRetired, "it was decommissioned"
 	case banVoter:
 		return restoreRefuse, "the cluster was recovered without this data directory: save what only it has with `cordwood log dump`, " +
 			"then run `cordwood node reset` and start this node as a new one"

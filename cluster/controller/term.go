@@ -42,6 +42,7 @@ type term struct {
 	changes       *changeQueue
 	reconciler    *reconciler
 	voters        *voterManager
+	operations    *operationManager
 	events        chan metadata.Event // for logEvents
 	droppedEvents atomic.Int64        // because the channel was full
 }
@@ -56,6 +57,7 @@ func newTerm(c *Controller, number uint64) *term {
 	t.changes = newChangeQueue(t)
 	t.reconciler = newReconciler(t)
 	t.voters = newVoterManager(t)
+	t.operations = newOperationManager(t)
 	return t
 }
 
@@ -78,6 +80,7 @@ func (t *term) run() {
 	t.start(t.changes.loop)
 	t.start(t.reconciler.loop)
 	t.start(t.voters.loop)
+	t.start(t.operations.loop)
 	t.c.finished.Wake() // followers may not know the previous controller's last commits
 	t.start(t.propagateCommits)
 	<-t.ctx.Done()
@@ -168,6 +171,9 @@ func (t *term) onDelta(delta metadata.Delta) {
 	t.reconciler.onDelta(delta)
 	if delta.Full || len(delta.Brokers) > 0 {
 		t.sessions.changed.Wake()
+	}
+	if delta.New.RunningOperation() != nil {
+		t.operations.changed.Wake()
 	}
 	if !t.serving.Load() {
 		return

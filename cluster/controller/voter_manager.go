@@ -65,6 +65,11 @@ func (k *voterManager) reconcile() time.Duration {
 		}
 		return voterTick
 	}
+	if change.Action == transferLeadership {
+		k.term.log.Info("transferring raft leadership", "reason", change.Why)
+		k.term.c.HandOver()
+		return voterTick
+	}
 	if err := k.change(k.term.ctx, *change, index); err != nil {
 		if !k.term.leadershipLost(err) {
 			k.term.log.Warn("failed to change the raft membership", "server", change.ID, "reason", change.Why, "err", err)
@@ -137,7 +142,7 @@ func (k *voterManager) facts(ctx context.Context) (voterState, uint64, error) {
 	return voterState{
 		Now: now, Self: c.node.id, ClusterID: c.clusterID(), Servers: servers, Commit: c.node.raft.CommitIndex(),
 		Responses: maps.Clone(k.responses), Since: maps.Clone(k.since), Limit: c.opt.Voters, ReplaceAfter: c.opt.VoterReplaceAfter,
-		Fresh: voterFresh,
+		Fresh: voterFresh, Departures: departures(c.Image(), servers),
 	}, index, nil
 }
 
@@ -175,6 +180,8 @@ func (a voterAction) String() string {
 		return "remove"
 	case demoteVoter:
 		return "demote to non-voter"
+	case transferLeadership:
+		return "transfer leadership from"
 	}
 	return "none"
 }

@@ -20,6 +20,8 @@ type voterState struct {
 	Responses map[raft.ServerID]timedResponse
 	// Since is the time of each server's last response, or the start of the term if there was none.
 	Since map[raft.ServerID]time.Time
+	// Departures holds the servers that are being, or were, decommissioned.
+	Departures map[raft.ServerID]departure
 
 	Limit        int
 	ReplaceAfter time.Duration
@@ -44,6 +46,7 @@ const (
 	addVoter                           // promote, or change a voter's address
 	removeServer
 	demoteVoter
+	transferLeadership // so that the next leader can demote this server
 )
 
 // voterChange is the one next change of raft's membership.
@@ -171,6 +174,10 @@ func planVoters(f voterState) *voterChange {
 		}
 	}
 
+	if change := f.planDeparture(servers, voters); change != nil {
+		return change
+	}
+
 	// 4. Remove a surplus voter that has been down for ReplaceAfter.
 	if voters > f.Limit {
 		for _, s := range servers {
@@ -191,7 +198,7 @@ func planVoters(f voterState) *voterChange {
 
 	// 5. Promote a non-voter to fill a vacancy, or to replace the node's own old voter or one that has been down for ReplaceAfter.
 	for _, s := range servers {
-		if s.Suffrage == raft.Voter || !f.caughtUp(s.ID) || !f.quorumWith(s.ID, "") {
+		if s.Suffrage == raft.Voter || f.Departures[s.ID] != 0 || !f.caughtUp(s.ID) || !f.quorumWith(s.ID, "") {
 			continue
 		}
 		node, _ := splitServerID(s.ID)

@@ -42,6 +42,7 @@
 // Topic configs list the throttled replicas, and broker configs set the rate (throttle.go). While a node is over its rate, a leader
 // responds without the records of such a partition (partitionRead.read), and a follower leaves it out of its requests (fetcher.ready).
 // In-sync replicas, and those at the high watermark, are never delayed. Other partitions cost one atomic load.
+// Independently of that, a follower paces the replicas that a balance or decommission adds to it (copy_pace.go).
 //
 // # How a broker wires it
 //

@@ -54,6 +54,8 @@ type fetchedPartition struct {
 	notBefore time.Time // earliest time to fetch it
 	behindHW  bool      // as of the last response
 	busy      bool      // an asynchronous append is running; fetch again after it
+
+	pace *copyPace // set once a copyLimit applies
 }
 
 func newFetcher(m *Manager, leader int32) *fetcher {
@@ -175,6 +177,12 @@ func (f *fetcher) ready(fo *fetchedPartition, now time.Time, throttleDelay time.
 	if throttleDelay > 0 && fo.behindHW && !fo.notBefore.After(now) && fo.p.fetchesThrottled.Load() && !f.m.inSync(fo.p, f.m.opt.NodeID) {
 		fo.notBefore = now.Add(throttleDelay)
 	}
+	if limit, limited := f.m.copyLimit(fo.p.id); limited && !fo.notBefore.After(now) {
+		if fo.pace == nil {
+			fo.pace = &copyPace{}
+		}
+		fo.notBefore = now.Add(fo.pace.delay(limit, f.m.opt.PieceBytes, now))
+	}
 	return !fo.notBefore.After(now)
 }
 
@@ -246,7 +254,16 @@ func (f *fetcher) handlePartition(seq int64, id record.PartitionID, a *kmsg.Fetc
 	if err != nil {
 		return fmt.Errorf("%w: %w", errPeer, err)
 	}
+	start := fo.p.log.EndOffset()
 	again, err := fo.p.Answer(seq, result, a.RecordBatches)
+	if _, limited := f.m.copyLimit(id); limited {
+		end := fo.p.log.EndOffset()
+		f.mu.Lock()
+		if fo.pace != nil {
+			fo.pace.fetched(int64(len(a.RecordBatches)), start, end, result.HighWatermark, now)
+		}
+		f.mu.Unlock()
+	}
 	if fo.p.fetchesThrottled.Load() {
 		f.m.fetching.record(int64(len(a.RecordBatches)), now)
 		behindHW := result.HighWatermark > fo.p.log.EndOffset()

@@ -51,7 +51,8 @@ type Manager struct {
 	orphans  loop.Waker
 
 	sending, fetching throttle
-	compactionRate    atomic.Int64 // bytes per second; 0: no limit
+	copyLimits        atomic.Pointer[copyLimits] // nil unless an operation is adding replicas to this node
+	compactionRate    atomic.Int64               // bytes per second; 0: no limit
 
 	launch func(f *fetcher) // starts a fetcher; tests drive the steps by hand
 	run    context.Context

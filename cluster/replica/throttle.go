@@ -47,6 +47,7 @@ func (t *throttle) record(bytes int64, now time.Time) {
 func (m *Manager) setRates(image *metadata.Image) {
 	m.sending.limit.Store(image.Rate(m.opt.NodeID, metadata.SettingLeaderRate))
 	m.fetching.limit.Store(image.Rate(m.opt.NodeID, metadata.SettingFollowerRate))
+	m.setCopyLimits(image)
 	rate := m.opt.CleanRate
 	value, _ := image.DynamicConfigs(m.opt.NodeID).Get(metadata.SettingCompactionRate)
 	if dynamic, err := strconv.ParseFloat(value, 64); err == nil { // an error means that it is not set

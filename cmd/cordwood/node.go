@@ -27,14 +27,15 @@ func (v *nodeDoneView) table(w io.Writer, _ bool) {
 func (v *nodeDoneView) names() []string { return []string{strconv.Itoa(int(v.Node))} }
 
 func newNodeCommand(a *app) *cobra.Command {
-	return group("node", "List, inspect, drain, remove, reset and restore nodes", []string{"nodes", "broker", "brokers"},
-		newNodeList(a), newNodeInfo(a), newNodeDrain(a), newNodeRemove(a), newResetCommand(a), newAdoptCommand(a))
+	return group("node", "List, inspect, drain, decommission, remove, reset and restore nodes", []string{"nodes", "broker", "brokers"},
+		newNodeList(a), newNodeInfo(a), newNodeDrain(a), newNodeDecommission(a), newNodeRemove(a), newResetCommand(a), newAdoptCommand(a))
 }
 
 func newNodeRemove(a *app) *cobra.Command {
 	var yes bool
 	cmd := a.shaped(&cobra.Command{Use: "remove NODE", Aliases: []string{"rm"}, Short: "Permanently remove a dead node from the cluster",
-		Long: "Unregister a dead node and remove it from the voters. The cluster refuses while the node still holds replicas.",
+		Long: "Unregister a dead node and remove it from the voters. The cluster refuses while the node still holds replicas;\n" +
+			"cordwood node decommission moves them first.",
 		Args: takes(1, 1, "a node id"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			id, err := nodeID(args[0])

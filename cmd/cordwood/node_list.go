@@ -41,6 +41,9 @@ func (v *nodesView) table(w io.Writer, _ bool) {
 
 // stateOf returns a node's state for display.
 func stateOf(n *client.Node, drained bool) string {
+	if n.Decommissioning && n.MayLead() {
+		return "decommissioning"
+	}
 	if drained && n.MayLead() {
 		return "drained"
 	}

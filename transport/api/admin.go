@@ -100,11 +100,5 @@ func messageOrEmpty(err error) *string {
 }
 
 // registeredBrokers counts the nodes of the cluster, including those that are down. A topic created while one of them restarts
-// gets replicas on all.
-func registeredBrokers(img *metadata.Image) int {
-	n := 0
-	for range img.Brokers() {
-		n++
-	}
-	return n
-}
+// gets replicas on all. A node that is being decommissioned does not count.
+func registeredBrokers(img *metadata.Image) int { return img.PlaceableBrokers() }

@@ -37,6 +37,9 @@ func handleAlterPartitionReassignments(h *Handlers, _ context.Context, r *transp
 	return h.onController(r, timeout(req.TimeoutMillis), func(ctx context.Context) kmsg.Response {
 		ctx, cancel := withTimeoutMillis(ctx, req.TimeoutMillis)
 		defer cancel()
+		if field, ok := dialect.Field(&req.UnknownTags, dialect.TagOperation); ok {
+			return h.operate(ctx, req, field)
+		}
 		return h.alterReassignments(ctx, req)
 	}, errorResponse)
 }
@@ -193,7 +196,10 @@ func handleListPartitionReassignments(h *Handlers, _ context.Context, r *transpo
 	if !h.authorizeCluster(r, toDescribe) {
 		return body(errorResponse(errClusterAuthorization))
 	}
-	return h.onController(r, timeout(req.TimeoutMillis), func(context.Context) kmsg.Response {
+	return h.onController(r, timeout(req.TimeoutMillis), func(ctx context.Context) kmsg.Response {
+		if _, ok := dialect.Field(&req.UnknownTags, dialect.TagOperation); ok {
+			return h.describeOperation(ctx, req)
+		}
 		return h.listReassignments(req)
 	}, errorResponse)
 }

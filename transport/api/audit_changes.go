@@ -12,6 +12,7 @@ import (
 	"cordwood/fsm/access"
 	"cordwood/fsm/metadata"
 	"cordwood/logstore/record"
+	"cordwood/transport/dialect"
 )
 
 // auditors has an entry for each mutating API. Config values are taken from the metadata, not the request: a rejected value may be a
@@ -241,6 +242,10 @@ func (a *audit) addConfigEvent(r resource, codes map[resource]int16, atRuntime m
 }
 
 func auditReassignments(a *audit) {
+	if field, ok := dialect.Field(&a.req.(*kmsg.AlterPartitionAssignmentsRequest).UnknownTags, dialect.TagOperation); ok {
+		auditOperation(a, field)
+		return
+	}
 	resp := responseOf[kmsg.AlterPartitionAssignmentsResponse](a)
 	codes := map[string]outcomes{}
 	for _, t := range resp.Topics {

@@ -145,7 +145,7 @@ func (h *Handlers) planIncrease(r *transport.Request, img *metadata.Image, t req
 			return more, fmt.Errorf("%w: %d new partitions and an assignment for %d", metadata.ErrInvalidAssignment, added, len(t.Assignment))
 		}
 		for i, a := range t.Assignment {
-			if err := checkReplicas(img, a.Replicas, replication); err != nil {
+			if err := checkNewReplicas(img, a.Replicas, replication); err != nil {
 				return more, fmt.Errorf("partition %d: %w", present+i, err)
 			}
 			more.Assignment = append(more.Assignment, slices.Clone(a.Replicas))

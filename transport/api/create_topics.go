@@ -306,7 +306,7 @@ func (h *Handlers) assignReplicas(img *metadata.Image, n *metadata.NewTopic, t *
 			if a.Partition < 0 || int(a.Partition) >= len(byNumber) || byNumber[a.Partition] != nil {
 				return fmt.Errorf("%w: partition numbers must be 0 to %d, each once", metadata.ErrInvalidAssignment, len(byNumber)-1)
 			}
-			if err := checkReplicas(img, a.Replicas, len(t.ReplicaAssignment[0].Replicas)); err != nil {
+			if err := checkNewReplicas(img, a.Replicas, len(t.ReplicaAssignment[0].Replicas)); err != nil {
 				return fmt.Errorf("partition %d: %w", a.Partition, err)
 			}
 			byNumber[a.Partition] = slices.Clone(a.Replicas)
@@ -327,6 +327,16 @@ func (h *Handlers) assignReplicas(img *metadata.Image, n *metadata.NewTopic, t *
 	placed, err := metadata.Place(img, int(partitions), replication, rand.Uint64())
 	n.Assignment = placed
 	return err
+}
+
+// checkNewReplicas validates the manual assignment of a new partition.
+func checkNewReplicas(img *metadata.Image, replicas []int32, want int) error {
+	for _, id := range replicas {
+		if err := img.CheckNewReplica(id); err != nil {
+			return err
+		}
+	}
+	return checkReplicas(img, replicas, want)
 }
 
 // checkReplicas validates a manual replica assignment.

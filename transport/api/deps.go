@@ -227,6 +227,7 @@ type Deps struct {
 	ProducerIDs ProducerIDs
 	Peers       Peers // if nil, topic creation does not wait for remote leaders
 	Groups      Groups
+	Operations  Operations // if nil, balances and decommissions are rejected
 	// Transactions is nil if this node coordinates none.
 	Transactions Transactions
 	// TxnPeers carries requests between transaction coordinators and partition leaders. They wait for each other, so it must not queue one

@@ -105,6 +105,7 @@ func (h *Handlers) nodeInfos(r *transport.Request, img *metadata.Image) map[int3
 			State: dialect.NodeAlive, Rack: b.Rack, Version: b.Version, MinLevel: b.MinLevel, MaxLevel: b.MaxLevel, Level: img.Level(),
 			LeaderRate: rateOrNil(img.Rate(b.ID, metadata.SettingLeaderRate)), FollowerRate: rateOrNil(img.Rate(b.ID, metadata.SettingFollowerRate)),
 			Incarnation: b.Incarnation, Listeners: make(map[string]string, len(b.Listeners)), Raft: b.RaftAddress, HiddenReplicas: new(int32),
+			Decommissioning: img.Decommissioning(b.ID),
 		}
 		for name, at := range b.Listeners {
 			n.Listeners[name] = net.JoinHostPort(at.Host, strconv.Itoa(int(at.Port)))

@@ -35,6 +35,8 @@ type Node struct {
 	// Replication throttles in bytes per second, as leader and as follower; absent without a limit.
 	LeaderRate   *int64 `json:"leaderThrottledRate,omitempty"`
 	FollowerRate *int64 `json:"followerThrottledRate,omitempty"`
+	// Decommissioning means that its replicas are being moved to other nodes, and it gets no new ones.
+	Decommissioning bool `json:"decommissioning,omitempty"`
 
 	Fenced      bool              `json:"-"` // without a broker session: fenced or dead
 	Version     string            `json:"-"` // this and the next three are empty on Apache Kafka
@@ -138,6 +140,7 @@ func nodeOf(b *kmsg.DescribeClusterResponseBroker) (n Node, isCordwood bool, err
 	n.Replicas, n.Leaders, n.hidden = int(info.Replicas), int(info.Leaders), info.HiddenReplicas
 	n.Level, n.MaxLevel, n.redacted = info.Level, info.MaxLevel, info.Partly
 	n.LeaderRate, n.FollowerRate = info.LeaderRate, info.FollowerRate
+	n.Decommissioning = info.Decommissioning
 	n.Version, n.Incarnation, n.Listeners, n.Raft = info.Version, info.Incarnation, info.Listeners, info.Raft
 	return n, true, nil
 }

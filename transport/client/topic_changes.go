@@ -3,7 +3,6 @@ package client
 import (
 	"context"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/fsm/metadata"
@@ -179,42 +178,4 @@ func (c *Client) AddPartitions(ctx context.Context, names []string, total int32,
 		out = append(out, TopicResult{Name: t.Topic, Partitions: total, Err: Refused(t.Topic, t.ErrorCode, t.ErrorMessage)})
 	}
 	return out, nil
-}
-
-// Resize starts reassignments that change the replication factor of topics, with minimal data movement.
-func (c *Client) Resize(ctx context.Context, names []string, replication int, opt ChangeOptions) ([]TopicResult, error) {
-	topics, err := c.Topics(ctx, names...)
-	if err != nil {
-		return nil, err
-	}
-	cluster, err := c.Cluster(ctx)
-	if err != nil {
-		return nil, err
-	}
-	var loads []metadata.NodeLoad
-	for _, n := range cluster.Nodes {
-		loads = append(loads, metadata.NodeLoad{ID: n.ID, Rack: n.Rack, Replicas: n.Replicas, MayLead: n.MayLead()})
-	}
-	out := []TopicResult{}
-	for i := range topics {
-		t := &topics[i]
-		out = append(out, TopicResult{Name: t.Name, ID: t.ID, Err: c.resize(ctx, t, replication, loads, opt)})
-	}
-	return out, nil
-}
-
-func (c *Client) resize(ctx context.Context, t *Topic, replication int, loads []metadata.NodeLoad, opt ChangeOptions) error {
-	var present [][]int32
-	for i := range t.Partitions {
-		present = append(present, t.Partitions[i].Present())
-	}
-	next, err := metadata.Resize(present, replication, loads)
-	if err != nil {
-		return &RefusedError{text: err.Error(), cause: kerr.InvalidReplicationFactor}
-	}
-	moves := map[int32][]int32{}
-	for i, p := range t.Partitions {
-		moves[p.Number] = next[i]
-	}
-	return c.Reassign(ctx, t.Name, moves, opt)
 }

@@ -39,6 +39,8 @@ type NodeInfo struct {
 	// HiddenReplicas counts the node's replicas of topics that the client may not describe. nil: an earlier release, which does not count.
 	HiddenReplicas *int32 `json:"hiddenReplicas,omitempty"`
 
+	Decommissioning bool `json:"decommissioning,omitempty"`
+
 	// Partly: the client may not describe the cluster, so most of the other fields are empty.
 	Partly bool `json:"partly,omitempty"`
 }

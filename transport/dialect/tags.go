@@ -28,6 +28,7 @@ const (
 
 	TagElectReplica uint32 = 10030
 	TagForced       uint32 = 10031
+	TagOperation    uint32 = 10035
 
 	TagNoEffect uint32 = 10040
 
@@ -119,6 +120,9 @@ var fields = []privateField{
 	{TagForced, "CreateTopics", "request", "topic", forced},
 	{TagForced, "AlterConfigs, IncrementalAlterConfigs", "request", "resource", forced},
 	{TagForced, "AlterPartitionReassignments", "request", "", forced},
+	{TagOperation, "AlterPartitionReassignments, ListPartitionReassignments", "both", "",
+		"request, JSON: begin, cancel or throttle a balance or decommission, or set continuous balancing; a flag when listing; " +
+			"response, JSON: its state, progress and stalls, or its plan. Kafka's lists are empty then"},
 
 	{TagNoEffect, "DescribeConfigs", "response", "setting of a topic",
 		"why the value that the topic sets has no effect, text; absent: it applies"},

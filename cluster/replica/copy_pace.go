@@ -1,0 +1,76 @@
+package replica
+
+import (
+	"time"
+
+	"cordwood/fsm/metadata"
+	"cordwood/logstore/record"
+)
+
+// maxPaceDelay bounds one wait of a paced replica, so that a new rate, or the end of its move, takes effect soon.
+const maxPaceDelay = 250 * time.Millisecond
+
+// copyLimit throttles a replica that a balance or decommission adds to this node.
+type copyLimit struct {
+	rate  int64 // bytes per second
+	bytes int64 // expected size of the replica
+}
+
+// copyLimits is immutable once stored.
+type copyLimits map[record.PartitionID]copyLimit
+
+// setCopyLimits derives the limits from the running operation. They use no config, so they neither override an operator's throttles nor
+// outlive their move.
+func (m *Manager) setCopyLimits(image *metadata.Image) {
+	rates := image.CopyRates(m.opt.NodeID)
+	if len(rates) == 0 {
+		m.copyLimits.Store(nil)
+		return
+	}
+	limits := copyLimits{}
+	for _, move := range image.RunningOperation().Active {
+		if rate, limited := rates[move.Partition]; limited {
+			limits[move.Partition] = copyLimit{rate, move.Bytes}
+		}
+	}
+	m.copyLimits.Store(&limits)
+}
+
+func (m *Manager) copyLimit(id record.PartitionID) (limit copyLimit, limited bool) {
+	if limits := m.copyLimits.Load(); limits != nil {
+		limit, limited = (*limits)[id]
+	}
+	return limit, limited
+}
+
+// copyPace spaces the fetches of one replica evenly: a burst would delay the in-sync replicas that share the connection.
+//
+// It charges only for the backlog. What is produced meanwhile is copied on top of the rate, so a replica always catches up.
+type copyPace struct {
+	since  time.Time // start of the current wait; zero before the first
+	owed   int64     // bytes to wait for
+	hw     int64     // the leader's high watermark in the last response; 0 before the first
+	credit int64     // offsets that were produced during the copy and have not been fetched for free yet
+}
+
+// delay returns how long the next fetch has to wait. The first one is paid for in advance, or small replicas would never wait.
+func (c *copyPace) delay(limit copyLimit, fetchBytes int32, now time.Time) time.Duration {
+	if c.since.IsZero() {
+		c.since, c.owed = now, min(limit.bytes, int64(fetchBytes))
+	}
+	wait := time.Duration(float64(c.owed) / float64(limit.rate) * float64(time.Second))
+	return max(0, min(wait-now.Sub(c.since), maxPaceDelay))
+}
+
+// fetched records a response that advanced the log from offset start to end.
+func (c *copyPace) fetched(bytes, start, end, hw int64, now time.Time) {
+	if c.hw > 0 {
+		c.credit += max(0, hw-c.hw)
+	}
+	c.hw, c.since, c.owed = hw, now, 0
+	if offsets := end - start; offsets > 0 && end < hw {
+		free := min(c.credit, offsets)
+		c.credit -= free
+		c.owed = int64(float64(bytes) * float64(offsets-free) / float64(offsets))
+	}
+}

@@ -1,0 +1,72 @@
+package client
+
+import (
+	"context"
+	"crypto/rand"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/fsm/metadata"
+	"cordwood/transport/dialect"
+)
+
+// Messages of balances and decommissions.
+type (
+	OperationRequest = dialect.OperationRequest
+	OperationReport  = dialect.OperationReport
+	OperationStatus  = dialect.OperationStatus
+)
+
+// Actions of an OperationRequest.
+const (
+	OperationBegin      = dialect.OperationBegin
+	OperationCancel     = dialect.OperationCancel
+	OperationThrottle   = dialect.OperationThrottle
+	OperationContinuous = dialect.OperationContinuous
+)
+
+// Operate begins, cancels or throttles a balance or decommission, or configures continuous balancing. It returns once the controller has
+// accepted that; Operation reports the progress.
+func (c *Client) Operate(ctx context.Context, q OperationRequest) (*OperationReport, error) {
+	if _, err := rand.Read(q.ID[:]); err != nil {
+		return nil, err
+	}
+	req := kmsg.NewPtrAlterPartitionAssignmentsRequest()
+	req.TimeoutMillis = c.timeoutMillis()
+	req.UnknownTags.Set(dialect.TagOperation, q.Encode())
+	resp, err := req.RequestWith(ctx, c.Client)
+	if err != nil {
+		return nil, err
+	}
+	return operationReport(&resp.UnknownTags, resp.ErrorCode, resp.ErrorMessage)
+}
+
+// Operation describes the running balance or decommission, or else the last one.
+func (c *Client) Operation(ctx context.Context) (*OperationReport, error) {
+	req := kmsg.NewPtrListPartitionReassignmentsRequest()
+	req.TimeoutMillis, req.Topics = c.timeoutMillis(), []kmsg.ListPartitionReassignmentsRequestTopic{}
+	req.UnknownTags.Set(dialect.TagOperation, nil)
+	resp, err := req.RequestWith(ctx, c.Client)
+	if err != nil {
+		return nil, err
+	}
+	return operationReport(&resp.UnknownTags, resp.ErrorCode, resp.ErrorMessage)
+}
+
+func operationReport(tags *kmsg.Tags, code int16, message *string) (*OperationReport, error) {
+	if err := Refused("", code, message); err != nil {
+		return nil, err
+	}
+	field, supported := dialect.Field(tags, dialect.TagOperation)
+	if !supported {
+		return nil, &RefusedError{cause: kerr.InvalidUpdateVersion, text: fmt.Sprintf(
+			"the controller cannot balance or decommission: that needs a Cordwood cluster at metadata level %d", metadata.OperationsLevel)}
+	}
+	report, err := dialect.DecodeOperationReport(field)
+	if err != nil {
+		return nil, err
+	}
+	return &report, nil
+}

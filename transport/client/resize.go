@@ -1,0 +1,100 @@
+package client
+
+import (
+	"context"
+	"math"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/fsm/control"
+	"cordwood/logstore/record"
+	"cordwood/transport/dialect"
+)
+
+// Resize starts reassignments that change the replication factor of topics. It moves no replica that stays, and places new ones by rack,
+// load and free disk space.
+func (c *Client) Resize(ctx context.Context, names []string, replication int, opt ChangeOptions) ([]TopicResult, error) {
+	topics, err := c.Topics(ctx, names...)
+	if err != nil {
+		return nil, err
+	}
+	cluster, err := c.Cluster(ctx)
+	if err != nil {
+		return nil, err
+	}
+	nodes, sizes, err := c.nodeLoads(ctx, cluster.Nodes)
+	if err != nil {
+		return nil, err
+	}
+	out := []TopicResult{}
+	for i := range topics {
+		t := &topics[i]
+		layout, targets := control.Layout{Nodes: nodes}, map[int32][]int32{}
+		for _, p := range t.Partitions {
+			targets[p.Number] = p.Present() // also where nothing changes, which reverts an earlier resize that is still running
+			layout.Partitions = append(layout.Partitions, control.PartitionLoad{
+				ID: record.PartitionID{Partition: p.Number}, Topic: t.Name, Replicas: p.Present(), Bytes: sizes[partitionName(t.Name, p.Number)],
+			})
+		}
+		placement, err := layout.Resize(replication)
+		if err != nil {
+			err = &RefusedError{text: err.Error(), cause: kerr.InvalidReplicationFactor}
+		} else {
+			for _, m := range placement.Moves {
+				targets[m.Partition.Partition] = m.To
+			}
+			nodes, err = placement.Nodes, c.Reassign(ctx, t.Name, targets, opt)
+		}
+		out = append(out, TopicResult{Name: t.Name, ID: t.ID, Err: err})
+	}
+	return out, nil
+}
+
+// nodeLoads returns the nodes' loads, and the size of each partition's largest replica by name. A node that does not respond is a Gap.
+func (c *Client) nodeLoads(ctx context.Context, nodes []Node) ([]control.NodeLoad, map[string]int64, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.opt.Timeout/2)
+	defer cancel()
+	loads, index := make([]control.NodeLoad, len(nodes)), map[int32]int{}
+	for i, n := range nodes {
+		index[n.ID] = i
+		loads[i] = control.NodeLoad{
+			ID: n.ID, Rack: n.Rack, Replicas: n.Replicas, Room: math.MaxInt64, Eligible: n.MayLead() && !n.Decommissioning,
+		}
+	}
+	var mu sync.Mutex
+	sizes := map[string]int64{}
+	err := c.forEachNode(ctx, up(nodes), func(id int32) {
+		req := kmsg.NewPtrDescribeLogDirsRequest()
+		req.UnknownTags.Set(dialect.TagNodeFacts, nil)
+		resp, err := req.RequestWith(ctx, c.Broker(int(id)))
+		if err == nil {
+			err = Refused("", resp.ErrorCode, nil)
+		}
+		if err != nil {
+			c.gap(err, "the disk usage of node %d is unknown", id)
+			return
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		addDiskUsage(&loads[index[id]], sizes, resp)
+	})
+	return loads, sizes, err
+}
+
+func addDiskUsage(load *control.NodeLoad, sizes map[string]int64, resp *kmsg.DescribeLogDirsResponse) {
+	field, _ := dialect.Field(&resp.UnknownTags, dialect.TagNodeFacts)
+	facts, _ := dialect.DecodeNodeFacts(field) // zero on Apache Kafka
+	for _, dir := range resp.Dirs {
+		if dir.TotalBytes > 0 {
+			load.Room = min(load.Room, control.Room(dir.UsableBytes, dir.TotalBytes, facts.DiskStop))
+		}
+		for _, t := range dir.Topics {
+			for _, p := range t.Partitions {
+				name := partitionName(t.Topic, p.Partition)
+				load.Bytes, sizes[name] = load.Bytes+p.Size, max(sizes[name], p.Size)
+			}
+		}
+	}
+}
