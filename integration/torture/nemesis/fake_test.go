@@ -18,6 +18,7 @@ import (
 
 	"cordwood/logstore/record"
 	"cordwood/logstore/vfs"
+	"cordwood/transport/client"
 )
 
 var errPlanned = errors.New("planned")
@@ -46,6 +47,8 @@ type fake struct {
 	slow    func() bool
 	refuses map[int]bool // nodes that refuse to start until they are wiped
 	crashes bool         // they crash instead
+
+	operation client.OperationStatus
 }
 
 const fakeTopic = "t"

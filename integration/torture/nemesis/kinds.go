@@ -99,8 +99,12 @@ var kinds = []Kind{
 		make: func(b base) Nemesis { return &reassign{b} }},
 	{Name: "rule", Class: "membership", About: "change the commit rule of a topic, and back",
 		make: func(b base) Nemesis { return &rule{b} }},
-	{Name: "replace", Class: "membership", About: "decommission one node and replace it with a new one (4 nodes)", Destroys: true,
+	{Name: "replace", Class: "membership", About: "empty one node by hand, remove it and add a new one (4 nodes)", Destroys: true,
 		make: func(b base) Nemesis { return &replace{b} }},
+	{Name: "balance", Class: "membership", About: "crowd the partitions onto a few nodes and balance the cluster; sometimes cancel that",
+		make: func(b base) Nemesis { return &balance{b} }},
+	{Name: "decommission", Class: "membership", About: "decommission a live or dead node and add a new one, or cancel that (4 nodes)",
+		Destroys: true, make: func(b base) Nemesis { return &decommission{b} }},
 	{Name: "wipe", Class: "membership", About: "wipe the disk of one node, which joins again", Destroys: true, Media: true,
 		make: func(b base) Nemesis { return &wipe{b} }},
 }

@@ -111,14 +111,14 @@ func (r *replace) waitDrained(ctx context.Context, id int) error {
 }
 
 // moveBack restores the replicas of every partition. It requests all moves before it waits for any.
-func (r *replace) moveBack(ctx context.Context, moves []relocation) error {
+func (b *base) moveBack(ctx context.Context, moves []relocation) error {
 	for _, m := range moves {
-		if err := r.requestMove(ctx, m.Partition, m.Replicas); err != nil {
+		if err := b.requestMove(ctx, m.Partition, m.Replicas); err != nil {
 			return err
 		}
 	}
 	for _, m := range moves {
-		if err := r.awaitMove(ctx, m.Partition, m.Replicas); err != nil {
+		if err := b.awaitMove(ctx, m.Partition, m.Replicas); err != nil {
 			return err
 		}
 	}
