@@ -68,7 +68,7 @@ func TestScaling(t *testing.T) {
 		c.cordwood("cluster", "balance")
 
 		require.ErrorContains(t, c.upgrade("--set=replicas=3"), "run `cordwood node decommission 3`")
-		c.cordwood("node", "decommission", "3")
+		c.cordwood("node", "decommission", "3", "--yes")
 		eventually(t, "node 3 exits, and is refused when the kubelet restarts it", func() (err error) {
 			c.locked(func() { err = unless(c.exits[podName(3)] >= 2, "exits: %v", c.exits) })
 			return err
