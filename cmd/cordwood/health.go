@@ -39,8 +39,8 @@ var nextCommands = map[string]string{
 	client.TransactionOpen:  "cordwood txn list",
 	client.TransactionStuck: "cordwood txn list",
 
-	client.LeaderSkew: "cordwood node list",
-	client.DiskSkew:   "cordwood node list",
+	client.LeaderSkew: "cordwood cluster balance",
+	client.DiskSkew:   "cordwood cluster balance",
 }
 
 func viewHealth(h *client.Health) *healthView {

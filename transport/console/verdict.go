@@ -241,7 +241,7 @@ func countTitle(noun, what string) func(int) string {
 	return func(n int) string { return plural(n, noun) + " " + what }
 }
 
-var balanceSteps = []Step{{"Compare the nodes.", "cordwood node list"}}
+var balanceSteps = []Step{{"Preview the moves.", "cordwood cluster balance --dry-run"}, {"Start them.", "cordwood cluster balance"}}
 
 var advices = map[string]advice{
 	client.NoController: {levelCritical, func(int) string { return "No active controller" },
