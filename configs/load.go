@@ -68,6 +68,14 @@ func (in *input) load(t *translation, translatedFrom Source) (*Config, *Sources,
 	return cfg, m.src, nil
 }
 
+// SourcesOf returns the settings of a configuration whose origin is unknown. Every Source is FromDefault.
+func SourcesOf(cfg *Config) *Sources {
+	keys := keysFor(listenerNames(cfg.Listeners))
+	src := newSources(keys)
+	src.fill(keys, cfg)
+	return src
+}
+
 // Defaults returns the built-in configuration.
 func Defaults() (*Config, *Sources) {
 	keys := Keys()

@@ -95,6 +95,8 @@ type Broker struct {
 	console        *console.Console
 	events         *events
 	formerLeaders  formerLeaders
+	recentLog      recentLog
+	gathering      atomic.Bool            // metrics are being gathered for a debug bundle
 	httpRejections *prometheus.CounterVec // by status
 	httpLogLimit   *loop.LogLimiter       // rate-limits the logging of rejected HTTP requests
 
@@ -124,6 +126,7 @@ func New(opt Options) (*Broker, error) {
 		httpLogLimit: loop.NewLogLimiter(time.Minute),
 		diskLatency:  newLatencySampler(), certs: map[certs.Files]*certs.Store{}, fatal: make(chan error, 1),
 	}
+	b.keepRecentLog()
 	b.fsync, b.recovery, b.httpRejections = registerMetrics(b.registry, opt.Config.Node.DataDir, opt.Version, b.certificateExpiry)
 	return b, nil
 }

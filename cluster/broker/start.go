@@ -112,7 +112,7 @@ func (b *Broker) newHandlers() *api.Handlers {
 			BrokerConfigs: b.staticConfigs, TopicDefaults: topicDefaults(b.cfg, b.defaults),
 			Logger: b.opt.LogLevel, MaxRequestBytes: b.cfg.Limits.RequestMaxBytes.Int64(),
 			MaxFetchBytes: maxFetchBytes, InternalRule: metadata.CommitRule(b.cfg.Topics.InternalCommitRule),
-			Logins: b.authPolicies(), Access: b.accessPolicy(),
+			Logins: b.authPolicies(), Access: b.accessPolicy(), Settings: b.staticSettings, Debug: b.debug,
 			GroupDefaults: groupDefaults(b.cfg), Dead: b.dead, DelayFetches: b.setDelay(), Facts: b.facts, Drain: b.setDrained,
 			Samples: b.meter.Answer, InitialTopicConfigs: initialTopicConfigs(b.cfg.Topics), MaxPartitions: b.cfg.Limits.PartitionsMax,
 		},

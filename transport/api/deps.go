@@ -176,6 +176,10 @@ type Node struct {
 	DelayFetches func(time.Duration)
 	// Facts returns process and disk status. May be nil.
 	Facts func() dialect.NodeFacts
+	// Settings returns the static configuration. May be nil.
+	Settings func() dialect.NodeSettings
+	// Debug returns the recent log, the metrics and the goroutine stacks. May be nil.
+	Debug func(context.Context) dialect.NodeDebug
 	// Samples returns this node's metric samples for a peer. May be nil.
 	Samples func(have dialect.SamplesWanted) dialect.Samples
 	// Drain turns draining on or off. A drained node leads no partitions until it restarts.

@@ -48,7 +48,7 @@ func handleDescribeConfigs(h *Handlers, _ context.Context, r *transport.Request)
 		resp.Resources = append(resp.Resources, x)
 	}
 	resp.Resources = append(resp.Resources, denied...)
-	return body(resp)
+	return h.withDiagnostics(r, req, resp)
 }
 
 // configEntry is one described setting of any resource.

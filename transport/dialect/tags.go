@@ -51,6 +51,9 @@ const (
 	TagProducerQuery uint32 = 10090
 	TagMetadataIndex uint32 = 10091
 	// 10094 is the loss epoch in AddPartitionsToTxn; see txn.LeaderTopic.
+
+	TagNodeSettings uint32 = 10130
+	TagNodeDebug    uint32 = 10131
 )
 
 // privateField documents a private tagged field.
@@ -161,6 +164,12 @@ var fields = []privateField{
 			"response, JSON: the state of its transaction. Kafka's list is empty then"},
 	{TagMetadataIndex, "AddPartitionsToTxn", "request", "",
 		"between nodes: raft index of the sender's metadata, uint64. The coordinator waits for it before it resolves topic names"},
+
+	{TagNodeSettings, "DescribeConfigs", "both", "",
+		"request: a flag; response, JSON: the node's static settings, the warnings about them, and when its certificates expire. " +
+			"Requires DescribeConfigs on the cluster"},
+	{TagNodeDebug, "DescribeConfigs", "both", "",
+		"request: a flag; response, JSON: the node's recent log, its metrics and its goroutine stacks. Requires Alter on the cluster"},
 }
 
 const forced = "1: accept the quorum rule with two replicas"
