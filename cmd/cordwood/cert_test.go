@@ -1,11 +1,14 @@
 package main
 
 import (
+	"crypto/tls"
 	"io/fs"
 	"os"
 	"path/filepath"
 	"strings"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"cordwood/configs"
 	"cordwood/transport/certs"
@@ -48,4 +51,51 @@ func TestDevCertificatesFitThePrintedSettings(t *testing.T) {
 	if again.code != exitExists || !strings.Contains(again.err, "ca.pem") {
 		t.Fatalf("an existing CA: exit code %d, %s", again.code, again.err)
 	}
+}
+
+func TestDevCertificateForANewNode(t *testing.T) {
+	dir := t.TempDir()
+	issue := func(args ...string) result {
+		return cordwood(t, "", "", append([]string{"cert", "dev", dir}, args...)...)
+	}
+	contents := func() map[string]string {
+		entries, err := os.ReadDir(dir)
+		require.NoError(t, err)
+		all := map[string]string{}
+		for _, e := range entries {
+			text, err := os.ReadFile(filepath.Join(dir, e.Name()))
+			require.NoError(t, err)
+			all[e.Name()] = string(text)
+		}
+		return all
+	}
+	require.Equal(t, exitNotFound, issue("--node", "n4").code)
+	require.Equal(t, exitDone, issue("--days", "1").code)
+	before := contents()
+
+	r := issue("--node", "n4", "--host", "n4.example.com", "--days", "3650", "-o", "name")
+	cert, key := filepath.Join(dir, "node-n4.pem"), filepath.Join(dir, "node-n4.key")
+	require.Equal(t, cert+"\n"+key+"\n", r.out, r.err)
+	require.Contains(t, r.err, "expires with the CA")
+	files := certs.Files{Cert: cert, Key: key, CA: filepath.Join(dir, "ca.pem"), Peer: "cordwood-node"}
+	_, err := certs.OpenNodes(files, certs.Require, os.ReadFile)
+	require.NoError(t, err, "the other nodes would refuse it")
+	pair, err := tls.LoadX509KeyPair(cert, key)
+	require.NoError(t, err)
+	require.NoError(t, pair.Leaf.VerifyHostname("n4.example.com"))
+	info, err := os.Stat(key)
+	require.NoError(t, err)
+	require.Equal(t, fs.FileMode(0o600), info.Mode())
+	after := contents()
+	before["node-n4.pem"], before["node-n4.key"] = after["node-n4.pem"], after["node-n4.key"]
+
+	for name, code := range map[string]int{"n4": exitExists, "": exitUsage, "../ca": exitUsage} {
+		require.Equal(t, code, issue("--node", name).code, name)
+	}
+	require.Equal(t, before, contents())
+
+	require.NoError(t, os.WriteFile(filepath.Join(dir, "ca.key"), []byte(before["node.key"]), 0o600))
+	require.Equal(t, exitConfig, issue("--node", "n5").code, "the key of another certificate")
+	require.NoError(t, os.WriteFile(files.CA, []byte(before["node.pem"]), 0o600))
+	require.Equal(t, exitConfig, issue("--node", "n5").code, "not a CA")
 }

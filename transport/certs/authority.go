@@ -1,12 +1,14 @@
 package certs
 
 import (
+	"crypto"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"encoding/pem"
+	"errors"
 	"math/big"
 	"net"
 	"time"
@@ -16,7 +18,7 @@ import (
 type Authority struct {
 	PEM  []byte // its own certificate
 	cert *x509.Certificate
-	key  *ecdsa.PrivateKey
+	key  crypto.PrivateKey
 }
 
 // Leaf describes a certificate for a node or a client.
@@ -48,6 +50,21 @@ func NewAuthority(name string, notAfter time.Time) (*Authority, error) {
 	return a, err
 }
 
+// LoadAuthority parses the PEM certificate and the unencrypted private key of an existing CA.
+func LoadAuthority(cert, key []byte) (*Authority, error) {
+	pair, err := KeyPair(cert, key, nil)
+	if err != nil {
+		return nil, err
+	}
+	if !pair.Leaf.IsCA {
+		return nil, errors.New("the certificate is not a CA's")
+	}
+	return &Authority{PEM: cert, cert: pair.Leaf, key: pair.PrivateKey}, nil
+}
+
+// NotAfter returns when the CA expires, and with it every certificate that it has issued.
+func (a *Authority) NotAfter() time.Time { return a.cert.NotAfter }
+
 // Issue generates a PEM certificate and key, valid for both server and client authentication, as nodes require.
 func (a *Authority) Issue(l Leaf) (cert, key []byte, err error) {
 	leafKey, err := ecdsa.GenerateKey(elliptic.P256(), rand.Reader)
@@ -78,7 +95,7 @@ func (a *Authority) Issue(l Leaf) (cert, key []byte, err error) {
 // Key returns the CA's own key as PEM.
 func (a *Authority) Key() ([]byte, error) { return keyPEM(a.key) }
 
-func keyPEM(key *ecdsa.PrivateKey) ([]byte, error) {
+func keyPEM(key crypto.PrivateKey) ([]byte, error) {
 	der, err := x509.MarshalPKCS8PrivateKey(key)
 	return pem.EncodeToMemory(&pem.Block{Type: "PRIVATE KEY", Bytes: der}), err
 }
