@@ -232,6 +232,10 @@ false-fencing: build ## fence healthy leaders and kill nodes while they register
 diagnostics: build ## a full disk, a lost majority, a foreign volume, damaged files, a killed node: what do the commands and the log say?
 	$(LOOP) -run 'TestHealthNames|TestLostMajority|TestNodeWithVolume|TestDamagedSmallFiles|TestTour' -rounds 1 -seed $(SEED)
 
+.PHONY: doctor
+doctor: build ## plant faults one by one: doctor must name each; search debug bundles for secrets
+	$(LOOP) -run 'TestDoctor|TestBundle' -doctor-all
+
 .PHONY: lost-majority
 lost-majority: build ## kill two of three nodes, and compare what the last one and the command line say with golden text
 	$(LOOP) -run TestLostMajority

@@ -67,7 +67,7 @@ func TestOutputHelpPrintsTheShapeWithoutACluster(t *testing.T) {
 		"topic create", "topic alter", "topic delete", "topic add-partitions",
 		"node remove", "node info", "node drain", "group list", "group describe", "group why", "group reset", "group set", "group delete",
 		"produce", "consume", "audit", "verify", "config print", "config check", "errors", "version", "log dump", "log dump --records",
-		"log check", "cert dev", "txn list", "txn describe", "txn abort",
+		"log check", "cert dev", "txn list", "txn describe", "txn abort", "doctor", "debug bundle",
 		"user list", "user add", "user password", "user super", "user remove", "acl list", "acl add", "acl remove", "acl why", "acl suggest",
 		"cluster config",
 		"quota list", "quota set", "quota remove", "profile list", "topic describe x", "verify x y"} {

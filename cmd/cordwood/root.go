@@ -99,6 +99,7 @@ func newRoot(a *app) *cobra.Command {
 		newServeCommand(a), newDemoCommand(a), newTortureCommand(a),
 		newConfigCommand(a), newCertCommand(a), newHealthCommand(a), newErrorsCommand(a), newVersionCommand(a), newLogCommand(a),
 		newDocsCommand(a),
+		newDoctorCommand(a), newDebugCommand(a),
 	)
 	acceptKafkaFlags(root)
 	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 const connTimeout = 2 * time.Second
@@ -58,6 +59,11 @@ func (c *Conn) Partitions(ctx context.Context, topic string) ([]Partition, error
 	if err != nil {
 		return nil, fmt.Errorf("%s: %w", c.address, err)
 	}
+	return metadataPartitions(topic, t), nil
+}
+
+// metadataPartitions converts the partitions of a topic in a Metadata response, and sorts them by number.
+func metadataPartitions(topic string, t *kmsg.MetadataResponseTopic) []Partition {
 	out := make([]Partition, len(t.Partitions))
 	for i, p := range t.Partitions {
 		out[i] = Partition{
@@ -66,5 +72,5 @@ func (c *Conn) Partitions(ctx context.Context, topic string) ([]Partition, error
 		}
 	}
 	slices.SortFunc(out, func(a, b Partition) int { return int(a.Number - b.Number) })
-	return out, nil
+	return out
 }

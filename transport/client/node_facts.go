@@ -53,7 +53,7 @@ func (c *Client) NodeFacts(ctx context.Context, nodes []Node) []NodeFacts {
 		c.gap(err, "the disk usage and status of node %d are unknown", id)
 	}
 	err := c.forEachNode(ctx, up(nodes), func(id int32) {
-		f, err := c.nodeFacts(ctx, id)
+		f, err := fetchNodeFacts(ctx, c.Broker(int(id)), id)
 		if err != nil {
 			missed(id, err)
 			return
@@ -71,13 +71,13 @@ func (c *Client) NodeFacts(ctx context.Context, nodes []Node) []NodeFacts {
 	return out
 }
 
-// nodeFacts queries one node, without listing its replicas.
-func (c *Client) nodeFacts(ctx context.Context, id int32) (*NodeFacts, error) {
+// fetchNodeFacts queries one node, without listing its replicas.
+func fetchNodeFacts(ctx context.Context, node kmsg.Requestor, id int32) (*NodeFacts, error) {
 	req := kmsg.NewPtrDescribeLogDirsRequest()
 	req.Topics = []kmsg.DescribeLogDirsRequestTopic{}
 	req.UnknownTags.Set(dialect.TagNodeFacts, nil)
 	sent := time.Now()
-	r, err := c.Broker(int(id)).Request(ctx, req)
+	r, err := node.Request(ctx, req)
 	received := time.Now()
 	if err != nil {
 		return nil, err

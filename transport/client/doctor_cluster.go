@@ -1,0 +1,258 @@
+package client
+
+import (
+	"cmp"
+	"context"
+	"crypto/x509"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"cordwood/transport/dialect"
+)
+
+// healthFixes has the first step for each health reason. The runbook has the rest.
+var healthFixes = map[string]string{
+	NoController:       "start a majority of the voters; cordwood cluster info names them",
+	NodeDown:           "start the node, or read in its log why it cannot join",
+	Offline:            "start the nodes that host these partitions; cordwood topic list --offline lists them",
+	UnderMinISR:        "start the missing replicas' nodes; cordwood topic describe TOPIC shows which replicas lag",
+	UnderReplicated:    "start the missing replicas' nodes, or wait for them to catch up; cordwood topic describe TOPIC shows the lag",
+	RecordsMissing:     "keep that node's data directory, and inspect the partition with cordwood topic safety TOPIC",
+	DataLossPossible:   "find the affected offsets with cordwood partition history TOPIC/PARTITION, and produce those records again",
+	TransactionOpen:    "find the producer with cordwood txn list, and let it commit or abort",
+	TransactionStuck:   "find it with cordwood txn list, and end it with cordwood txn abort",
+	OffsetsNotDurable:  "reset that config of __consumer_offsets with cordwood topic alter",
+	DiskFull:           "shorten retention, delete topics or enlarge the disk",
+	DiskLow:            "shorten retention, delete topics or enlarge the disk",
+	ReplicaQuarantined: "decide which records to keep, as the runbook describes",
+	ReplicaDamaged:     "keep the other replicas running until the repair completes, and check the disk",
+	DescriptorsLow:     "raise the node's limit (ulimit -n, LimitNOFILE) and restart it",
+	ClocksDiffer:       "synchronize the clocks with NTP",
+	LeaderSkew:         "spread the preferred leaders, as the runbook describes",
+	DiskSkew:           "move replicas to the emptier nodes, as the runbook describes",
+}
+
+var (
+	nodeIsolated = doctorRule{"node-isolated", SeverityError,
+		"check that the other nodes can reach its raft.advertise, and that cluster.secret_file and cluster.tls agree"}
+	clientClock = doctorRule{"client-clock", SeverityWarning,
+		"synchronize the clocks with NTP: producers set record timestamps, which drive retention and can be rejected"}
+)
+
+// maxClientSkew is generous, because only record timestamps depend on a client's clock.
+const maxClientSkew = time.Minute
+
+// checkHealth reports what the health rules report, and two faults that they cannot see from one node.
+func (d *doctor) checkHealth(ctx context.Context) {
+	var facts []NodeFacts
+	for _, n := range d.Nodes {
+		if n.ClusterErr == nil && n.Cluster.Controller < 0 && d.View.Controller >= 0 {
+			d.found(nodeIsolated, "node %d knows no controller, although node %d is the controller", n.ID, d.View.Controller)
+		}
+		if n.FactsErr == nil {
+			facts = append(facts, *n.Facts)
+		}
+	}
+	d.skipNodes("disk, clock and replicas", func(n *NodeDiagnostics) error { return n.FactsErr })
+	d.skipNodes("clock and replicas", func(n *NodeDiagnostics) error {
+		if n.FactsErr == nil && !n.Facts.Told {
+			return errNotReported
+		}
+		return nil
+	})
+	d.skipHiddenTopics()
+	d.checkClientClock(facts)
+	h, err := d.viewFrom.client.HealthOf(ctx, d.View, facts)
+	if err != nil {
+		d.skip("the health rules: %v", err)
+		return
+	}
+	report := func(severity string, reasons []Reason) {
+		for _, r := range slices.DeleteFunc(reasons, func(r Reason) bool { return r.Kind == TopicsHidden }) {
+			for _, detail := range r.Details {
+				d.found(doctorRule{r.Kind, severity, cmp.Or(healthFixes[r.Kind], "follow the runbook")}, "%s", detail)
+			}
+		}
+	}
+	report(SeverityError, h.Reasons)
+	report(SeverityWarning, h.Warnings)
+}
+
+// checkClientClock reports this machine's clock if it differs from that of every node.
+func (d *doctor) checkClientClock(facts []NodeFacts) {
+	if len(facts) == 0 || slices.ContainsFunc(facts, func(f NodeFacts) bool { return f.clock.atLeast().Abs() <= maxClientSkew }) {
+		return
+	}
+	d.found(clientClock, "this machine's clock is %s that of node %d", Ahead(-facts[0].clock.middle()), facts[0].Node)
+}
+
+// skipNodes records the nodes for which a part of the report is missing, grouped by cause.
+func (d *doctor) skipNodes(what string, missing func(*NodeDiagnostics) error) {
+	byCause := map[string][]int32{}
+	for _, n := range d.Nodes {
+		if err := missing(n); err != nil {
+			byCause[err.Error()] = append(byCause[err.Error()], n.ID)
+		}
+	}
+	for _, cause := range slices.Sorted(maps.Keys(byCause)) {
+		d.skip("%s of %s: %s", what, nodeList(byCause[cause]), cause)
+	}
+}
+
+func (d *doctor) skipHiddenTopics() {
+	if d.View.redacted {
+		d.skip("topics that ACLs may hide: counting them requires Describe on the cluster")
+	} else if len(d.View.hiddenDetails(d.View.Nodes...)) > 0 {
+		d.skip("topics that ACLs hide: this requires Describe on every topic")
+	}
+}
+
+// expiryWarning is also when a node starts to warn in its log.
+const expiryWarning = 14 * 24 * time.Hour
+
+const renewFix = "replace the certificate file; nodes load it within seconds, without a restart (docs/operate/tls.md)"
+
+// checkCertificates checks those that the nodes have loaded, the chains that they present, and the client's own.
+func (d *doctor) checkCertificates(context.Context) {
+	expiry := func(what string, notAfter time.Time, fix string) {
+		at := notAfter.UTC().Format("2006-01-02 15:04 UTC")
+		if left := notAfter.Sub(d.now); left <= 0 {
+			d.found(doctorRule{"certificate-expired", SeverityError, fix}, "%s expired on %s", what, at)
+		} else if left < expiryWarning {
+			d.found(doctorRule{"certificate-expiring", SeverityWarning, fix}, "%s expires on %s", what, at)
+		}
+	}
+	d.skipNodes("certificates on other ports", func(n *NodeDiagnostics) error { return n.SettingsErr })
+	var loaded []dialect.Certificate
+	for _, n := range d.Nodes {
+		for _, c := range n.Settings.Certificates {
+			expiry(fmt.Sprintf("%s on node %d", c.File, n.ID), time.Unix(c.NotAfter, 0), renewFix)
+			loaded = append(loaded, c)
+		}
+	}
+	var seen []*x509.Certificate
+	for _, e := range d.endpoints {
+		for i, c := range e.chain {
+			switch {
+			case slices.ContainsFunc(seen, c.Equal):
+			case i > 0:
+				expiry(fmt.Sprintf("the CA %s", c.Subject), c.NotAfter, "move to a new CA, as docs/operate/tls.md describes")
+			case !slices.ContainsFunc(loaded, func(l dialect.Certificate) bool { return l.NotAfter == c.NotAfter.Unix() }):
+				expiry("the certificate at "+e.address, c.NotAfter, renewFix)
+			}
+			seen = append(seen, c)
+		}
+	}
+	if d.opt.TLS != nil {
+		for _, own := range d.opt.TLS.Certificates {
+			if own.Leaf != nil {
+				expiry(fmt.Sprintf("the client certificate %s", own.Leaf.Subject), own.Leaf.NotAfter, "renew the certificate in --cert")
+			}
+		}
+	}
+}
+
+var (
+	fewVoters = doctorRule{"few-voters", SeverityWarning, "run at least three nodes, with raft.voters at 3 or more"}
+	someRacks = doctorRule{"rack-missing", SeverityWarning,
+		"set node.rack (broker.rack) on every node: replicas are spread over racks only if all nodes have one"}
+	listenerMissing = doctorRule{"listener-missing", SeverityError,
+		"configure the same listeners on every node: clients of a listener cannot use partitions whose leader lacks it"}
+	nodeDrained = doctorRule{"node-drained", SeverityWarning, "restart the node, or run cordwood node drain N --cancel"}
+)
+
+// checkTopology checks what the nodes are registered with.
+func (d *doctor) checkTopology(context.Context) {
+	var all, voters, rackless []int32
+	listeners := map[string][]int32{}
+	for _, n := range d.View.Nodes {
+		all = append(all, n.ID)
+		if n.Voter {
+			voters = append(voters, n.ID)
+		}
+		if n.Rack == "" && n.Up() {
+			rackless = append(rackless, n.ID)
+		}
+		for name := range n.Listeners {
+			listeners[name] = append(listeners[name], n.ID)
+		}
+	}
+	if len(rackless) > 0 && len(rackless) < len(up(d.View.Nodes)) {
+		d.found(someRacks, "%s %s no rack, unlike the others", nodeList(rackless), verb(len(rackless), "has", "have"))
+	}
+	unlisted := d.View.unlistedNodes()
+	for _, id := range unlisted {
+		d.found(listenerMissing, "node %d hosts replicas, but is not registered with the listener in use", id)
+	}
+	switch {
+	case !d.View.isCordwood():
+		d.skip("voters and other listeners: only Cordwood reports them")
+		return
+	case d.View.redacted:
+		d.skip("voters, other listeners and drained nodes: this requires Describe on the cluster")
+		return
+	case len(unlisted) > 0:
+		d.skip("voters: not every node is listed on this listener")
+	case len(all) > 1 && len(voters) < 3:
+		d.found(fewVoters, "%d of %d nodes vote: the failure of one voter leaves no controller", len(voters), len(all))
+	}
+	for _, name := range slices.Sorted(maps.Keys(listeners)) {
+		if lacking := without(all, listeners[name]); len(lacking) > 0 {
+			d.found(listenerMissing, "listener %s is missing on %s", name, nodeList(lacking))
+		}
+	}
+	d.skipNodes("drain status", func(n *NodeDiagnostics) error { return n.FactsErr })
+	for _, n := range d.Nodes {
+		if n.FactsErr == nil && n.Facts.Drained {
+			d.found(nodeDrained, "node %d is drained and leads no partitions", n.ID)
+		}
+	}
+}
+
+var (
+	versionsDiffer = doctorRule{"versions-differ", SeverityWarning, "complete the rolling upgrade, one node at a time"}
+	upgradePending = doctorRule{"upgrade-pending", SeverityWarning,
+		"run cordwood cluster upgrade once you no longer need to roll back; newer features are off until then"}
+)
+
+// checkVersions finds an incomplete upgrade.
+func (d *doctor) checkVersions(context.Context) {
+	if !d.View.isCordwood() {
+		d.skip("only Cordwood reports its version")
+		return
+	}
+	versions := map[int32]string{}
+	for _, n := range d.View.Nodes {
+		versions[n.ID] = n.Version
+	}
+	if d.View.redacted {
+		d.skip("software versions: this requires Describe on the cluster")
+	} else if spread := differences(versions); spread != "" {
+		d.found(versionsDiffer, "%s", spread)
+	}
+	if unlisted := d.View.unlistedNodes(); len(unlisted) > 0 {
+		d.skip("%s: not listed on this listener", nodeList(unlisted))
+	} else if l := d.View.Levels(); l.Common > l.InForce {
+		d.found(upgradePending, "the metadata level is %d, and every node supports %d", l.InForce, l.Common)
+	}
+}
+
+// differences describes which nodes have which value, the rarest first. It returns "" if they agree.
+func differences(values map[int32]string) string {
+	nodes := map[string][]int32{}
+	for _, id := range slices.Sorted(maps.Keys(values)) {
+		nodes[values[id]] = append(nodes[values[id]], id)
+	}
+	if len(nodes) < 2 {
+		return ""
+	}
+	var parts []string
+	rarest := func(a, b string) int { return cmp.Or(len(nodes[a])-len(nodes[b]), cmp.Compare(a, b)) }
+	for _, value := range slices.SortedFunc(maps.Keys(nodes), rarest) {
+		parts = append(parts, cmp.Or(value, "empty")+" on "+nodeList(nodes[value]))
+	}
+	return strings.Join(parts, "; ")
+}

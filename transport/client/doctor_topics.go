@@ -1,0 +1,135 @@
+package client
+
+import (
+	"context"
+	"errors"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/fsm/metadata"
+)
+
+var (
+	singleReplica = doctorRule{"single-replica", SeverityWarning, "add replicas with cordwood topic alter TOPIC -r 3"}
+	minISRTooHigh = doctorRule{"min-isr-too-high", SeverityWarning,
+		"add replicas, or lower it with cordwood topic alter TOPIC -c min.insync.replicas=N"}
+	singleRack = doctorRule{"single-rack", SeverityWarning, "move a replica to another rack with cordwood partition move"}
+	uncleanOn  = doctorRule{"unclean-election", SeverityWarning,
+		"unless availability matters more than acknowledged records: cordwood topic alter TOPIC -c unclean.leader.election.enable=false"}
+	messageTooLarge = doctorRule{"message-size-conflict", SeverityWarning,
+		"lower the topic's max.message.bytes, or raise limits.request_max_bytes (socket.request.max.bytes) on every node"}
+	throttleLeft = doctorRule{"throttle-left", SeverityWarning,
+		"reset both throttled.replicas configs with cordwood topic alter TOPIC --delete-config NAME: they slow a replica after a restart"}
+)
+
+// topicConfigsChecked are the configs that checkTopic reads.
+var topicConfigsChecked = []string{
+	metadata.SettingMinISR, metadata.SettingUncleanElection, metadata.SettingMaxMessageBytes,
+	metadata.SettingLeaderThrottled, metadata.SettingFollowerThrottled,
+}
+
+// describeConfigsBatch bounds the topics in one DescribeConfigs request.
+const describeConfigsBatch = 1000
+
+// checkTopics checks the replication and the configs of every topic.
+func (d *doctor) checkTopics(ctx context.Context) {
+	d.skipHiddenTopics()
+	d.skipNodes("request size limit", func(n *NodeDiagnostics) error { return n.ConfigsErr })
+	denied := 0
+	for topics := range slices.Chunk(d.View.Topics, describeConfigsBatch) {
+		described, err := d.describeTopicConfigs(ctx, topics)
+		if err != nil {
+			d.skip("topic configs: %v", err)
+		}
+		for i := range topics {
+			var configs map[string]string
+			if r := described[topics[i].Name]; r != nil {
+				switch err := Refused("", r.ErrorCode, r.ErrorMessage); {
+				case errors.Is(err, kerr.TopicAuthorizationFailed):
+					denied++
+				case err != nil:
+					d.skip("configs of %s: %v", topics[i].Name, err)
+				}
+				configs = publicConfigs(r)
+			} else if err == nil {
+				d.skip("configs of %s: the response omits them", topics[i].Name)
+			}
+			d.checkTopic(&topics[i], configs)
+		}
+	}
+	if denied > 0 {
+		d.skip("configs of %s: this requires DescribeConfigs on the topic", plural(int64(denied), "topic", "topics"))
+	}
+}
+
+func (d *doctor) describeTopicConfigs(ctx context.Context, topics []Topic) (map[string]*kmsg.DescribeConfigsResponseResource, error) {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	for i := range topics {
+		r := kmsg.NewDescribeConfigsRequestResource()
+		r.ResourceType, r.ResourceName, r.ConfigNames = kmsg.ConfigResourceTypeTopic, topics[i].Name, topicConfigsChecked
+		req.Resources = append(req.Resources, r)
+	}
+	resp, err := req.RequestWith(ctx, d.viewFrom.broker())
+	if err != nil {
+		return nil, err
+	}
+	described := map[string]*kmsg.DescribeConfigsResponseResource{}
+	for i := range resp.Resources {
+		described[resp.Resources[i].ResourceName] = &resp.Resources[i]
+	}
+	return described, nil
+}
+
+// checkTopic applies the topic rules. configs is empty if they are unknown.
+func (d *doctor) checkTopic(t *Topic, configs map[string]string) {
+	if len(t.Partitions) == 0 {
+		return
+	}
+	replicas, moving := len(t.Partitions[0].Present()), false
+	var oneRack []int32
+	for i := range t.Partitions {
+		p := &t.Partitions[i]
+		replicas, moving = min(replicas, len(p.Present())), moving || p.Transition == Reassignment
+		if d.inOneOfSeveralRacks(p.Present()) {
+			oneRack = append(oneRack, p.Number)
+		}
+	}
+	switch minISR := configInt(configs, metadata.SettingMinISR); {
+	case replicas == 1 && len(d.View.Nodes) > 1:
+		d.found(singleReplica, "%s has one replica: it is offline whenever that node restarts, and lost with its disk", t.Name)
+	case replicas > 1 && minISR >= int64(replicas):
+		d.found(minISRTooHigh, "%s has %d replicas and min.insync.replicas=%d: acks=all fails whenever a node restarts", t.Name, replicas, minISR)
+	}
+	if len(oneRack) > 0 {
+		d.found(singleRack, "%s has all replicas of %s in one rack, such as %s", t.Name,
+			plural(int64(len(oneRack)), "partition", "partitions"), partitionName(t.Name, oneRack[0]))
+	}
+	if configs[metadata.SettingUncleanElection] == "true" {
+		d.found(uncleanOn, "%s allows unclean elections, which can lose acknowledged records", t.Name)
+	}
+	size := configInt(configs, metadata.SettingMaxMessageBytes)
+	for _, n := range d.Nodes {
+		if limit := configInt(n.Configs, "socket.request.max.bytes"); limit > 0 && size >= limit && !t.Internal {
+			d.found(messageTooLarge, "%s has max.message.bytes=%d, but node %d closes connections that send more than %d", t.Name, size, n.ID, limit)
+			break
+		}
+	}
+	// Only Cordwood's metadata shows reassignments.
+	if throttled := configs[metadata.SettingLeaderThrottled] + configs[metadata.SettingFollowerThrottled]; throttled != "" && !moving &&
+		slices.ContainsFunc(d.View.Nodes, func(n Node) bool { return n.LeaderRate != nil || n.FollowerRate != nil }) {
+		d.found(throttleLeft, "%s has throttled replicas, but no reassignment", t.Name)
+	}
+}
+
+// inOneOfSeveralRacks reports whether several replicas share one rack although the cluster has another.
+func (d *doctor) inOneOfSeveralRacks(replicas []int32) bool {
+	if len(replicas) < 2 || d.View.Node(replicas[0]) == nil {
+		return false
+	}
+	rack := d.View.Node(replicas[0]).Rack
+	elsewhere := func(id int32) bool { n := d.View.Node(id); return n == nil || n.Rack != rack }
+	return rack != "" && !slices.ContainsFunc(replicas, elsewhere) &&
+		slices.ContainsFunc(d.View.Nodes, func(n Node) bool { return n.Rack != "" && n.Rack != rack })
+}
