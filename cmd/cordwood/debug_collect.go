@@ -47,7 +47,7 @@ func (a *app) collectBundle(ctx context.Context, flags *bundleFlags) (*bundle, e
 		b.miss("doctor.json", err)
 	} else if b.addReport(report, o.Password); report.Unreachable != nil {
 		b.miss("cluster", report.Unreachable)
-	} else if err := a.withClient(ctx, b.collectCluster); err != nil {
+	} else if err := a.collectCluster(ctx, b, o, report.Source); err != nil {
 		b.miss("cluster", err)
 	}
 	local.Wait()
@@ -159,7 +159,17 @@ var clusterFiles = map[string]func(context.Context, *client.Client) (any, error)
 	},
 }
 
-func (b *bundle) collectCluster(ctx context.Context, c *client.Client) error {
+// collectCluster adds clusterFiles. It prefers the node at address, which has just responded.
+func (a *app) collectCluster(ctx context.Context, b *bundle, o client.Options, address string) error {
+	ctx, cancel := context.WithTimeout(ctx, a.timeout)
+	defer cancel()
+	o.Seeds, o.Timeout, o.Version = []string{address}, a.timeout, buildVersion()
+	connected, err := client.Connect(ctx, o)
+	if err != nil {
+		return err
+	}
+	defer connected.Close()
+	c := connected.WithFirstSeed()
 	var wg sync.WaitGroup
 	for name, fetch := range clusterFiles {
 		name := "cluster/" + name + ".json"

@@ -119,6 +119,8 @@ func TestBundleHoldsNoSecretsOrRecords(t *testing.T) {
 	require.Equal(t, 8, code)
 	require.Contains(t, files["doctor.txt"], "no-controller")
 	require.Contains(t, files["cluster/partitions.json"], `"orders/2"`)
-	require.NotEmpty(t, files["nodes/1/stacks.txt"])
+	for _, name := range []string{"nodes/1/stacks.txt", "cluster/history.json", "cluster/users.json", "cluster/acls.json"} {
+		require.NotEmpty(t, files[name], name)
+	}
 	require.Contains(t, files["manifest.json"], `"nodes/2/"`)
 }

@@ -289,6 +289,11 @@ func TestDoctorNamesPlantedFaults(t *testing.T) {
 		reconfigure(t, n3, "disk_stop: 1MiB", "disk_stop: 900000GiB")
 		diagnosed(t, append(c.as("admin"), "--ignore", "leader-skew,under-replicated"), 10, "disk-full", "node 3 refuses records")
 	})
+	fault("leader skew", func(t *testing.T) {
+		assigned(t, c.Cluster, "skewed", slices.Repeat([][]int{{1, 2, 3}}, 12))
+		diagnosed(t, admin, 10, "leader-skew", "runbooks.md#leader-skew")
+		cordwood(t, c.Cluster, []int{0}, "topic", "delete", "skewed", "--yes")
+	})
 	fault("throttle", func(t *testing.T) {
 		adminClient := connect(t, c.Cluster)
 		defer adminClient.Close()

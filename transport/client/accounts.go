@@ -21,7 +21,7 @@ type Account = dialect.Account
 func (c *Client) Accounts(ctx context.Context) ([]Account, error) {
 	req := kmsg.NewPtrDescribeUserSCRAMCredentialsRequest()
 	req.UnknownTags.Set(dialect.TagAccounts, nil)
-	resp, err := req.RequestWith(ctx, c.Client)
+	resp, err := req.RequestWith(ctx, c.anyBroker())
 	if err != nil {
 		return nil, err
 	}

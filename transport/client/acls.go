@@ -14,7 +14,7 @@ import (
 
 // AccessRules returns the ACLs that match a filter, sorted.
 func (c *Client) AccessRules(ctx context.Context, f access.Filter) ([]access.Rule, error) {
-	rules, _, err := describeACLs(ctx, c.Client, f)
+	rules, _, err := describeACLs(ctx, c.anyBroker(), f)
 	return rules, err
 }
 

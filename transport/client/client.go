@@ -140,6 +140,14 @@ func (c *Client) WithGaps(on func(Gap)) *Client {
 	return &other
 }
 
+// WithFirstSeed returns a client that shares c's connections, but sends metadata requests only to the first seed, so that a hung node
+// cannot delay them. Close only one of them.
+func (c *Client) WithFirstSeed() *Client {
+	other := *c
+	other.localBroker = &localBroker{Broker: c.SeedBrokers()[0]}
+	return &other
+}
+
 // gap reports a missing part of a result.
 func (c *Client) gap(err error, format string, args ...any) {
 	if c.opt.OnGap != nil {

@@ -14,6 +14,7 @@ type DoctorReport struct {
 	Findings    []DoctorFinding // errors first
 
 	Unreachable error              // why no bootstrap address is usable; nil if one is
+	Source      string             // the address that View was requested from; empty if Unreachable
 	View        *View              // nil if no node returned it
 	Nodes       []*NodeDiagnostics // by id
 }

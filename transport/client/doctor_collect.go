@@ -58,6 +58,7 @@ func (d *doctor) collect(ctx context.Context, debug bool) {
 			}
 		}
 	}
+	d.Source = d.viewFrom.address
 	limited, cancel := context.WithTimeout(ctx, d.opt.Timeout)
 	defer cancel()
 	if d.View, d.viewErr = fetchAnyView(limited, d.viewFrom.broker()); d.View != nil {

@@ -116,9 +116,11 @@ func (d *doctor) checkTopic(t *Topic, configs map[string]string) {
 			break
 		}
 	}
-	// Only Cordwood's metadata shows reassignments.
-	if throttled := configs[metadata.SettingLeaderThrottled] + configs[metadata.SettingFollowerThrottled]; throttled != "" && !moving &&
-		slices.ContainsFunc(d.View.Nodes, func(n Node) bool { return n.LeaderRate != nil || n.FollowerRate != nil }) {
+	switch {
+	case moving || configs[metadata.SettingLeaderThrottled]+configs[metadata.SettingFollowerThrottled] == "":
+	case !d.View.isCordwood() || d.View.redacted:
+		d.skip("whether the throttle of %s is still needed: its rates or reassignments are unknown", t.Name)
+	case slices.ContainsFunc(d.View.Nodes, func(n Node) bool { return n.LeaderRate != nil || n.FollowerRate != nil }):
 		d.found(throttleLeft, "%s has throttled replicas, but no reassignment", t.Name)
 	}
 }

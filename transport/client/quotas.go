@@ -25,7 +25,7 @@ type Quota struct {
 
 // Quotas returns all quotas, in order.
 func (c *Client) Quotas(ctx context.Context) ([]Quota, error) {
-	resp, err := kmsg.NewPtrDescribeClientQuotasRequest().RequestWith(ctx, c.Client)
+	resp, err := kmsg.NewPtrDescribeClientQuotasRequest().RequestWith(ctx, c.anyBroker())
 	if err != nil {
 		return nil, err
 	}
