@@ -271,7 +271,8 @@ func TestDoctorNamesPlantedFaults(t *testing.T) {
 	})
 	fault("listener in use missing", func(t *testing.T) {
 		reconfigure(t, n3, "  secure:", "  # secure:")
-		diagnosed(t, admin, 10, "listener-missing", "node 3 hosts replicas")
+		// For clients of this listener, a partition is also offline once node 3 leads it again.
+		diagnosed(t, append(c.as("admin"), "--ignore", "offline"), 10, "listener-missing", "node 3 hosts replicas")
 	})
 	fault("certificate expired", func(t *testing.T) {
 		c.issue(t, "brief", time.Now().Add(30*time.Second), "localhost") // a node does not start with an expired one
