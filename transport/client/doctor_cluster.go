@@ -31,8 +31,8 @@ var healthFixes = map[string]string{
 	ReplicaDamaged:     "keep the other replicas running until the repair completes, and check the disk",
 	DescriptorsLow:     "raise the node's limit (ulimit -n, LimitNOFILE) and restart it",
 	ClocksDiffer:       "synchronize the clocks with NTP",
-	LeaderSkew:         "spread the preferred leaders, as the runbook describes",
-	DiskSkew:           "move replicas to the emptier nodes, as the runbook describes",
+	LeaderSkew:         "run cordwood cluster balance",
+	DiskSkew:           "run cordwood cluster balance",
 }
 
 var (
