@@ -119,7 +119,7 @@ func (c *consumerFetch) read(all bool) (enough bool) {
 			a.Leader, a.LeaderEpoch, urgent = leader, epoch, true
 		}
 		if a.Err != nil && c.req.Rack != "" {
-			c.m.redirectToLeader(q, a)
+			c.m.redirectToLeader(c.req, q, a)
 		}
 		a.ID = q.ID
 		c.bytes += n

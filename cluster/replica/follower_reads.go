@@ -42,8 +42,14 @@ func (p *Partition) redirectToFollower(
 
 // redirectToLeader replaces the error in a by a redirect if the consumer came here from the leader. It does so even if follower reads
 // are off, because they may have been on before a restart.
-func (m *Manager) redirectToLeader(q *partition.FetchPartition, a *partition.FetchPartitionResult) {
-	if rec := m.record(q.ID); partition.RedirectsToLeader(rec, m.opt.NodeID, q.CurrentLeaderEpoch) {
+func (m *Manager) redirectToLeader(req *partition.FetchRequest, q *partition.FetchPartition, a *partition.FetchPartitionResult) {
+	image := m.image()
+	if image == nil {
+		return
+	}
+	me := image.Broker(m.opt.NodeID)
+	nearby := m.followerReads() && me != nil && me.Rack == req.Rack
+	if rec := image.Partition(q.ID); partition.RedirectsToLeader(rec, m.opt.NodeID, q.CurrentLeaderEpoch, nearby) {
 		setFetchError(a, nil)
 		a.ReadReplica, a.Redirect = rec.Leader, true
 	}

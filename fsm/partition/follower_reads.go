@@ -108,8 +108,13 @@ func (s *Follower) MayServe(r FollowerRead, rec *metadata.Partition, brokers Bro
 }
 
 // RedirectsToLeader reports whether a node that cannot serve a consumer names the leader as preferred read replica instead of returning
-// an error. franz-go stays with its read replica after an error unless the leader epoch has changed, and so do older Java clients.
-// An epoch has one leader, so a consumer that knows the current one came here through a redirect. rec may be nil.
-func RedirectsToLeader(rec *metadata.Partition, me, consumerEpoch int32) bool {
-	return rec != nil && rec.Leader != metadata.NoNode && rec.Leader != me && consumerEpoch == rec.LeaderEpoch
+// an error, after which franz-go, older Java clients and librdkafka 2.0 stay with their read replica. rec may be nil.
+//
+// A consumer with stale metadata needs the error. An epoch has one leader, so one that knows the current epoch came here through a
+// redirect. One that sends no epoch may have, if this node offers follower reads in its rack: nearby.
+func RedirectsToLeader(rec *metadata.Partition, me, consumerEpoch int32, nearby bool) bool {
+	if rec == nil || rec.Leader == metadata.NoNode || rec.Leader == me {
+		return false
+	}
+	return consumerEpoch == rec.LeaderEpoch || consumerEpoch < 0 && nearby
 }

@@ -98,6 +98,8 @@ func TestS40f_CutOffFollowerRedirectsToTheLeader(t *testing.T) {
 		require.True(t, w.nearC(C, 0).follower)
 		w.pass(time.Second)
 		servedByA(t, w, 0, names)
+		require.Equal(t, rackResult{redirectTo: A}, w.fetchFromRack(w.node(C), rackFetch{near: C, epoch: -1}), "librdkafka 2.0 sends no epoch")
+		require.ErrorIs(t, w.fetchFromRack(w.node(B), rackFetch{near: C, epoch: -1}).err, partition.ErrNotLeader, "no leader sent it to B")
 		w.sync(C)
 		servedByC(t, w, 0, names)
 	})
@@ -204,7 +206,7 @@ func TestS40k_ReadThatOverlapsANewEpochIsDiscarded(t *testing.T) {
 		}
 		r := w.fetchFromRack(w.node(C), rackFetch{near: C, offset: 1, epoch: -1, oneBatch: true})
 		require.Nil(t, w.node(C).onRead)
-		require.Equal(t, rackResult{err: partition.ErrNotLeader}, r)
+		require.Equal(t, rackResult{redirectTo: B}, r)
 	})
 }
 
