@@ -94,7 +94,8 @@ func newSession(up *upstream, interval time.Duration, request func() (*kmsg.Brok
 // of the registration: the node must replay the metadata up to it before it touches any data.
 func (s *session) register(ctx context.Context) (int64, error) {
 	logged, begun := "", time.Now()
-	for {
+	// A new node usually waits only for its own election, so the first retries come sooner.
+	for backoff := retryBackoff / 8; ; backoff = min(2*backoff, retryBackoff) {
 		epoch, err := s.registerOnce(ctx)
 		if err == nil {
 			s.epoch.Store(epoch)
@@ -110,7 +111,7 @@ func (s *session) register(ctx context.Context) (int64, error) {
 			s.log.Info("waiting to register with the controller", "reason", text)
 			logged = text
 		}
-		if !loop.Sleep(ctx, retryBackoff) {
+		if !loop.Sleep(ctx, backoff) {
 			return 0, ctx.Err()
 		}
 	}

@@ -8,19 +8,22 @@ import (
 	"sync"
 	"time"
 
+	"github.com/hashicorp/raft"
+
 	"cordwood/cluster/loop"
 	"cordwood/transport/certs"
 )
 
 const (
-	bootstrapRetry = 200 * time.Millisecond // between rounds of probes
-	probeTimeout   = 2 * time.Second
+	firstBootstrapRetry = 25 * time.Millisecond  // nodes that start together find each other soon; doubles up to bootstrapRetry
+	bootstrapRetry      = 200 * time.Millisecond // between rounds of probes
+	probeTimeout        = 2 * time.Second
 )
 
 // bootstrapOrJoin bootstraps the cluster or waits for a leader to add this node. It runs while the raft store is empty.
 func (c *Controller) bootstrapOrJoin() {
 	logged := ""
-	for {
+	for wait := firstBootstrapRetry; ; wait = min(2*wait, bootstrapRetry) {
 		if c.node.raft.LastIndex() > 0 {
 			c.hasState.Store(true)
 			return
@@ -35,6 +38,7 @@ func (c *Controller) bootstrapOrJoin() {
 				c.die(err)
 			}
 			c.hasState.Store(true)
+			c.electFounder()
 			return
 		}
 		if why != logged {
@@ -45,9 +49,19 @@ func (c *Controller) bootstrapOrJoin() {
 				c.log.Info("waiting for a cluster", "reason", why)
 			}
 		}
-		if !loop.Sleep(c.ctx, bootstrapRetry) {
+		if !loop.Sleep(c.ctx, wait) {
 			return
 		}
+	}
+}
+
+// electFounder starts the first election of a new cluster at once. Its only voter has no leader to wait for.
+func (c *Controller) electFounder() {
+	if c.node.raft.State() != raft.Follower {
+		return
+	}
+	if err := c.node.elect(raft.Server{ID: c.node.id, Address: raftAddress(c.opt.RaftAdvertise, c.opt.DirectoryID)}); err != nil {
+		c.log.Debug("failed to begin the first election: raft will after its timeout", "err", err)
 	}
 }
 
