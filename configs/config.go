@@ -172,6 +172,7 @@ type Topics struct {
 	MaxMessageBytes       ByteSize `key:"max_message_bytes" default:"1048588" unit:"size"`
 	UncleanLeaderElection bool     `key:"unclean_leader_election" default:"false"`
 	InternalCommitRule    string   `key:"internal_commit_rule" default:"quorum" choices:"isr quorum"`
+	InternalPartitions    int32    `key:"internal_partitions" default:"50" unit:"number"`
 
 	// These are stored with each new topic.
 	CommitRule        string `key:"commit_rule" default:"isr" choices:"isr quorum"`

@@ -214,6 +214,9 @@ topics:
   unclean_leader_election: false
   # Commit rule of internal topics such as __consumer_offsets: quorum or isr. With fewer than three replicas it is isr.
   internal_commit_rule: quorum
+  # Number of partitions with which __consumer_offsets and __transaction_state are created, 1 to 50. It cannot change afterwards. Fewer
+  # are created sooner, which suits tests.
+  internal_partitions: 50
   # commit.rule of a new topic, stored with it. isr: a record is committed when all in-sync replicas have it. quorum: when a majority of
   # the replicas has it. Topics with two replicas default to isr, because a quorum of two tolerates no failure.
   commit_rule: isr
@@ -288,7 +291,7 @@ transactions:
   timeout_max: 15m
   # How long an idle transactional id is retained.
   id_expiration: 7d
-  # Maximum number of transactional ids in the cluster. Each of the 50 partitions of __transaction_state holds an equal share.
+  # Maximum number of transactional ids in the cluster. Each partition of __transaction_state holds a fiftieth of them.
   max_ids: 1000000
 
 # Authorization and users.

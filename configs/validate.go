@@ -44,6 +44,7 @@ func validate(cfg *Config, src *Sources) ValidationErrors {
 	c.tlsFiles()
 	c.limits()
 	c.oneOf("log.level", cfg.Log.Level, "debug", "info", "warn", "error")
+	c.between("topics.internal_partitions", int64(cfg.Topics.InternalPartitions), 1, 50)
 	c.oneOf("topics.internal_commit_rule", cfg.Topics.InternalCommitRule, "isr", "quorum")
 	c.oneOf("log.format", cfg.Log.Format, "auto", "text", "json")
 	return c.errs

@@ -194,6 +194,8 @@ type Node struct {
 	MaxPartitions int
 	// InternalRule is the commit rule of internal topics with three replicas.
 	InternalRule metadata.CommitRule
+	// InternalPartitions lowers the number of partitions of a new internal topic. 0: metadata.InternalPartitions.
+	InternalPartitions int
 }
 
 // TopicDefaults are the cluster's defaults for topics, under Kafka's topic setting names and in Kafka's units.

@@ -69,6 +69,9 @@ func (h *Handlers) mayFindSome(r *transport.Request, req *kmsg.FindCoordinatorRe
 func (h *Handlers) createInternal(ctx context.Context, name string) error {
 	t, err := metadata.NewInternalTopicWithID(h.Metadata.Image(), record.NewTopicID(), name, h.Node.InternalRule, rand.Uint64())
 	if err == nil {
+		if n := h.Node.InternalPartitions; n > 0 && n < len(t.Assignment) {
+			t.Assignment = t.Assignment[:n]
+		}
 		var res metadata.Result
 		if res, err = h.propose(ctx, &metadata.CreateTopics{Topics: []metadata.NewTopic{t}}); err == nil {
 			err = itemError(res, 0)
