@@ -44,6 +44,8 @@ type Options struct {
 	Production bool
 	// Pprof serves /debug/pprof on the nodes' HTTP addresses.
 	Pprof bool
+	// OnProcess is called when a node's process has started and when it has exited. It must not call the Node. May be nil.
+	OnProcess func(node, pid int, running bool)
 }
 
 // Cluster is a set of nodes on loopback.
@@ -56,8 +58,8 @@ type Cluster struct {
 var configTemplate = template.Must(template.New("config").Parse(`node:
   id: {{.ID}}
 {{with .Rack}}  rack: "{{.}}"
-{{end}}  data_dir: "{{.DataDir}}"
-  boot_id_file: "{{.BootIDFile}}"
+{{end}}  data_dir: {{printf "%q" .DataDir}}
+  boot_id_file: {{printf "%q" .BootIDFile}}
 cluster:
   name: harness
   join: [{{.Join}}]
@@ -97,7 +99,7 @@ func New(opt Options) (*Cluster, error) {
 	for i := range opt.Nodes {
 		n := &Node{ID: i + 1, Dir: filepath.Join(opt.Dir, fmt.Sprintf("n%d", i+1)), binary: opt.Binary, stderr: opt.Stderr,
 			External: address(i, 0), Internal: address(i, 1), Raft: address(i, 2), Gossip: address(i, 3),
-			HTTP: address(i, 4), More: map[string]string{}, setRunning: func(bool) error { return nil }}
+			HTTP: address(i, 4), More: map[string]string{}, setRunning: func(bool) error { return nil }, onProcess: opt.OnProcess}
 		for k, name := range slices.Sorted(maps.Keys(opt.Listeners)) {
 			n.More[name] = fmt.Sprintf("localhost:%d", ports[i*each+5+k])
 		}

@@ -1,4 +1,4 @@
-// Package harness runs real Cordwood nodes on loopback, for tests, `cordwood demo` and `cordwood torture`.
+// Package harness runs real Cordwood nodes on loopback, for tests, `cordwood demo`, `cordwood dev` and `cordwood torture`.
 //
 // It owns the nodes' processes and directories, and the proxies between the nodes. New writes a configuration for each node, Start
 // starts them, and Node has the methods that a test needs: Kill, Pause, LosePower, SetRules and so on. With Options.Edges, every

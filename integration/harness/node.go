@@ -33,6 +33,7 @@ type Node struct {
 
 	command    []string         // command-line prefix
 	setRunning func(bool) error // called when the process starts or exits
+	onProcess  func(node, pid int, running bool)
 	binary     string
 	stderr     io.Writer // receives the log too; may be nil
 
@@ -105,15 +106,23 @@ func (n *Node) Start() error {
 	exited := make(chan struct{})
 	n.cmd, n.parentPipe, n.exited, n.paused = cmd, parentPipe, exited, false
 	n.pid.Store(int64(cmd.Process.Pid))
+	n.report(cmd.Process.Pid, true)
 	go func() {
 		n.err = cmd.Wait()
 		n.pid.Store(0)
+		n.report(cmd.Process.Pid, false)
 		_ = n.setRunning(false)
 		logs.Close()
 		_ = parentPipe.Close()
 		close(exited)
 	}()
 	return nil
+}
+
+func (n *Node) report(pid int, running bool) {
+	if n.onProcess != nil {
+		n.onProcess(n.ID, pid, running)
+	}
 }
 
 // Environment returns the environment of this process without settings of Cordwood, which would apply to every node.

@@ -7,7 +7,6 @@ import (
 	"slices"
 	"time"
 
-	"cordwood/integration/harness"
 	"cordwood/logstore/vfs"
 	"cordwood/transport/client"
 )
@@ -57,7 +56,7 @@ func (l *Lab) Make(id int, nodeState string) error {
 	if nodeState != stateRunning && l.nodeState(id) == nodeState {
 		return nil // healing it first would undo it for a moment
 	}
-	if err := l.heal(n); err != nil {
+	if err := l.cluster.Heal(n); err != nil {
 		return err
 	}
 	event, level, err := "is back", "none", error(nil)
@@ -68,14 +67,14 @@ func (l *Lab) Make(id int, nodeState string) error {
 	case statePaused:
 		event, level, err = "was paused", "bad", n.Pause()
 	case stateIsolated:
-		event, level, err = "was isolated", "bad", l.forEachLink(n.ID, func(from, to int) error { return l.cluster.Edges.Cut(from, to) })
+		event, level, err = "was isolated", "bad", l.cluster.ForEachLink(n.ID, l.cluster.Edges.Cut)
 	case stateDiskFull:
 		event, level = "has a full disk", "bad"
 		err = n.SetRules(
 			vfs.Rule{Op: vfs.OpWrite, Path: "*.log", Error: "ENOSPC"}, vfs.Rule{Op: vfs.OpWrite, Path: "cordwood-reserve", Error: "ENOSPC"})
 	case stateSlow:
 		event, level = "is slow", "wait"
-		err = l.forEachLink(n.ID, func(from, to int) error { return l.cluster.Edges.Delay(from, to, delay, 0) })
+		err = l.cluster.ForEachLink(n.ID, func(from, to int) error { return l.cluster.Edges.Delay(from, to, delay, 0) })
 	}
 	if err != nil {
 		return err
@@ -92,39 +91,6 @@ func (l *Lab) nodeState(id int) string {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	return l.state.Nodes[id-1].Is
-}
-
-// heal removes a node's network and disk faults, and starts or resumes it.
-func (l *Lab) heal(n *harness.Node) error {
-	if l.cluster.Edges != nil {
-		if err := l.forEachLink(n.ID, l.cluster.Edges.Mend); err != nil {
-			return err
-		}
-	}
-	if l.cluster.Dev {
-		if err := n.SetRules(); err != nil {
-			return err
-		}
-	}
-	if !n.Running() {
-		return n.Start()
-	}
-	if !n.Answers() {
-		return n.Resume()
-	}
-	return nil
-}
-
-// forEachLink calls f for both directions between a node and each other one.
-func (l *Lab) forEachLink(id int, f func(from, to int) error) error {
-	for _, other := range l.cluster.Nodes {
-		if other.ID != id {
-			if err := errors.Join(f(id, other.ID), f(other.ID, id)); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
 }
 
 // Commit changes the commit rule of the topic.
