@@ -14,7 +14,9 @@ import (
 const EnvPrefix = "CORDWOOD_"
 
 // otherVariables start with EnvPrefix but belong to the command line; they are not keys.
-var otherVariables = []string{"CORDWOOD_PROFILE", "CORDWOOD_BROKERS", "CORDWOOD_USER", "CORDWOOD_PASSWORD"}
+var otherVariables = []string{
+	"CORDWOOD_PROFILE", "CORDWOOD_BROKERS", "CORDWOOD_USER", "CORDWOOD_PASSWORD", "CORDWOOD_DEV_URL", "CORDWOOD_DEV_TOKEN",
+}
 
 // Key is one configuration key: a leaf of the Config struct.
 type Key struct {

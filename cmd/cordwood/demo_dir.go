@@ -50,7 +50,7 @@ func (a *app) clearStale(parent string) {
 		a.note("%v", err)
 	}
 	for _, dir := range removed {
-		a.note("removed %s, left by a demo, torture or bench machine that was killed", dir)
+		a.note("removed %s, left by a demo, dev, torture or bench machine that was killed", dir)
 	}
 }
 

@@ -67,6 +67,9 @@ func (a *app) report(err error, interrupted bool) int {
 	if err == nil {
 		return exitDone
 	}
+	if code := commandExit(0); errors.As(err, &code) {
+		return int(code)
+	}
 	if interrupted {
 		return exitInterrupted
 	}

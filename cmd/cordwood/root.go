@@ -98,6 +98,7 @@ func newRoot(a *app) *cobra.Command {
 		newProduceCommand(a), newConsumeCommand(a), newVerifyCommand(a), newBenchCommand(a),
 		newServeCommand(a), newDemoCommand(a), newTortureCommand(a),
 		newConfigCommand(a), newCertCommand(a), newHealthCommand(a), newErrorsCommand(a), newVersionCommand(a), newLogCommand(a),
+		newDevCommand(a), newDevGuardCommand(a), newFaultCommand(a),
 		newDocsCommand(a),
 		newDoctorCommand(a), newDebugCommand(a),
 	)

@@ -37,13 +37,18 @@ func CPU(pids ...int) (time.Duration, error) {
 }
 
 // Resident returns the resident memory of a process in bytes.
-func Resident(pid int) (int64, error) {
+func Resident(pid int) (int64, error) { return statusBytes(pid, "VmRSS") }
+
+// Anonymous returns the part of Resident that is not backed by files. The rest is mostly the binary, which processes share.
+func Anonymous(pid int) (int64, error) { return statusBytes(pid, "RssAnon") }
+
+func statusBytes(pid int, field string) (int64, error) {
 	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
 	if err != nil {
 		return 0, err
 	}
 	for line := range strings.Lines(string(b)) {
-		if rest, ok := strings.CutPrefix(line, "VmRSS:"); ok {
+		if rest, ok := strings.CutPrefix(line, field+":"); ok {
 			kb, err := strconv.ParseInt(strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(rest), "kB")), 10, 64)
 			if err != nil {
 				return 0, fmt.Errorf("/proc/%d/status: %w", pid, err)
@@ -51,5 +56,18 @@ func Resident(pid int) (int64, error) {
 			return kb << 10, nil
 		}
 	}
-	return 0, fmt.Errorf("/proc/%d/status has no VmRSS", pid)
+	return 0, fmt.Errorf("/proc/%d/status has no %s", pid, field)
+}
+
+// ProcessesNaming returns the running processes whose command line contains a text, such as the path of a temporary directory.
+func ProcessesNaming(text string) (pids []int, err error) {
+	entries, err := os.ReadDir("/proc")
+	for _, e := range entries {
+		pid, _ := strconv.Atoi(e.Name())
+		line, _ := os.ReadFile("/proc/" + e.Name() + "/cmdline") // empty if the process has exited
+		if pid > 0 && bytes.Contains(line, []byte(text)) {
+			pids = append(pids, pid)
+		}
+	}
+	return pids, err
 }
