@@ -53,6 +53,8 @@ func main() {
 	flag.IntVar(&opt.warmup, "warmup", 10000, "unmeasured requests before those, so that the JVM has compiled the request path")
 	flag.IntVar(&opt.rounds, "rounds", 3, "number of rounds; the first one is ignored")
 	only := flag.Bool("assignors", false, "only compare how fast the partitions of consumer groups are shared out; starts no node")
+	start := flag.Bool("startup", false, "only compare cordwood dev, Kafka and kfake from their start to the first record in a group")
+	kfake := flag.String("kfake", ".cache/kfake", "path of the kfake binary, for -startup")
 	flag.BoolVar(&opt.latencyOnly, "latency", false, "only measure the synchronous producer")
 	flag.BoolVar(&opt.txnOnly, "transactions", false, "only measure the synchronous producer and transactions")
 	flag.BoolVar(&opt.cold, "cold", false, "do not fill the page cache first")
@@ -67,9 +69,12 @@ func main() {
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	var err error
-	if *only {
+	switch {
+	case *only:
 		err = assignors(ctx, os.Stdout, opt.kafka)
-	} else {
+	case *start:
+		err = startup(ctx, os.Stdout, opt, *kfake)
+	default:
 		err = run(ctx, opt)
 	}
 	stop()

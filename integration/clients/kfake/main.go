@@ -3,6 +3,7 @@
 package main
 
 import (
+	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -16,14 +17,16 @@ const (
 )
 
 func main() {
-	if err := run(); err != nil {
+	brokers := flag.Int("brokers", 1, "number of brokers")
+	flag.Parse()
+	if err := run(*brokers); err != nil {
 		fmt.Fprintln(os.Stderr, "kfake:", err)
 		os.Exit(1)
 	}
 }
 
-func run() error {
-	c, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(partitions, topic))
+func run(brokers int) error {
+	c, err := kfake.NewCluster(kfake.NumBrokers(brokers), kfake.SeedTopics(partitions, topic))
 	if err != nil {
 		return err
 	}
