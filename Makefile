@@ -122,6 +122,14 @@ franz-tests: build ## run franz-go's tests of groups and transactions against th
 first-program: build ## run the programs of docs/start/first-program.md with the clients on this machine (ARGS="-only kcat -within 10s")
 	integration/clients/run.sh $(ARGS) first
 
+.PHONY: dev-test
+dev-test: build ## check every fault of cordwood dev with a real client, and that it leaves nothing behind
+	go test -tags "hashicorpmetrics integration" -count 1 -parallel 4 ./integration/dev -run TestDev
+
+.PHONY: examples
+examples: build $(if $(filter testcontainers,$(or $(EXAMPLES),testcontainers)),image) ## run the examples of cordwood dev (EXAMPLES="go python node java testcontainers")
+	integration/examples/run.sh $(EXAMPLES)
+
 .PHONY: check-clients
 check-clients: ## vet and test the client matrix, which is a module of its own
 	CGO_ENABLED=0 go vet -C integration/clients . ./kfake ./franztests
@@ -316,6 +324,10 @@ bench-scale: build ## measure with 10,000 and 100,000 partitions of three replic
 .PHONY: peers
 peers: build ## run the same load on Apache Kafka and on Cordwood (PEERS=-short, -latency, -transactions or -fixed-rate; needs Java and Maven)
 	go run ./integration/peers $(PEERS)
+
+.PHONY: startup
+startup: build .cache/kfake ## time from start to the first record in a group: cordwood dev, Apache Kafka and kfake (needs Java and Maven)
+	go run ./integration/peers -startup $(PEERS)
 
 .PHONY: assignors
 assignors: ## assign the partitions of large consumer groups with Kafka's assignor and with ours (needs Java and Maven)

@@ -1,0 +1,32 @@
+"""The partition is revoked half way through a batch. The rest of the batch must be delivered again."""
+
+from contextlib import closing
+
+from confluent_kafka import Consumer, Message, Producer
+
+from helpers import DIGITS, WRONG, config, inject, polls, produce, text
+
+
+def test_rebalance_in_mid_batch(name: str) -> None:
+    producer = Producer(config({"enable.idempotence": True}))
+    produce(producer, name, *DIGITS)
+    queue: list[Message] = []
+    processed: list[str] = []
+    settings = {"group.id": name, "enable.auto.commit": False, "auto.offset.reset": "earliest", "heartbeat.interval.ms": 100}
+    with closing(Consumer(config(settings))) as consumer:
+        consumer.subscribe([name], on_revoke=lambda *_: queue.clear())  # the rest belongs to the next owner
+        batches = polls(consumer)
+        while "end" not in processed:
+            queue += (batch := next(batches))
+            if WRONG and batch:
+                consumer.commit(asynchronous=False)
+            while queue:
+                processed.append(text(message := queue.pop(0)))
+                if not WRONG:
+                    consumer.commit(message=message, asynchronous=False)
+                if len(processed) == 5:
+                    inject("rebalance", group=name)
+                    while queue:  # slow processing: keep polling until the revocation
+                        queue += next(batches)
+                    produce(producer, name, "end")
+    assert processed == [*DIGITS, "end"], "records were skipped"
