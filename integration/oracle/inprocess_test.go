@@ -10,11 +10,11 @@ const served = "01-,02-,03-,04-,05-,06-,07-,08-,09-,10-,11-,12-,13-,14-,15-"
 
 func TestResponsesEqualThoseOfARealKafka(t *testing.T) {
 	t.Parallel()
-	address := startNode(t)
 	for _, n := range chosen(scenarios, served) {
 		t.Run(n, func(t *testing.T) {
 			t.Parallel()
-			compareScenario(t, newRun(address, n), scenarios[n], recordedResponses)
+			// A node of its own: scenarios prefix their names, but the group with the empty name would be shared.
+			compareScenario(t, newRun(startNode(t), n), scenarios[n], recordedResponses)
 		})
 	}
 }
