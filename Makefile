@@ -19,7 +19,7 @@ LOADED   = TestKilledNodes|TestRollingRestart|TestPowerLoss|TestLiveChanges
 MEASURED = TestLatencyDuringBalance|TestDecommissionOfDead|TestPausedFollower|TestCrowd|TestMorePartitions
 LOOP     = go test -tags "hashicorpmetrics integration" -count 1 -timeout 60m ./integration/loops -v
 RELEASED = TestReleasedData|TestPreviousVersion
-# Most tests wait for timers, so more of them run at once than there are cores.
+# Most tests wait for timers, so more of them run at once than there are cores. Vet is left to make lint.
 PARALLEL = -p 4 -parallel 8
 export COMPOSE ?= $(if $(shell command -v docker-compose),docker-compose,docker compose)
 OVERRIDES = $(if $(filter 1,$(DEV)),:configs/docker/compose.dev.yml)$(if $(filter 1,$(MONITORING)),:configs/docker/compose.monitoring.yml)
@@ -43,7 +43,7 @@ install: ## install cordwood into GOBIN
 
 .PHONY: test
 test: ## run the unit tests; needs nothing but Go
-	go test $(PARALLEL) ./...
+	go test -vet=off $(PARALLEL) ./...
 
 .PHONY: demo
 demo: build ## start three nodes, kill the leader, show that nothing is lost
@@ -80,7 +80,7 @@ lint: ## check formatting, vet, run the linters
 
 .PHONY: race
 race: ## run the unit tests under the race detector, except those that only read the source
-	go test -race -parallel 4 $$(go list ./... | grep -vx cordwood/integration)
+	go test -vet=off -race -parallel 4 $$(go list ./... | grep -vx cordwood/integration)
 
 .PHONY: integration
 integration: build ## run real nodes on loopback: a few rounds of every fault loop
