@@ -154,7 +154,7 @@ func (s *sandbox) command(args ...string) (*exec.Cmd, error) {
 }
 
 // start starts the container. The channel receives its exit status.
-func (s *sandbox) start() (*os.Process, <-chan error, error) {
+func (s *sandbox) start() (*os.Process, <-chan struct{}, error) {
 	cmd, err := s.command(s.Spec.Containers[0].Args...)
 	if err != nil {
 		return nil, nil, err
@@ -167,7 +167,10 @@ func (s *sandbox) start() (*os.Process, <-chan error, error) {
 	if err := errors.Join(cmd.Start(), log.Close()); err != nil {
 		return nil, nil, err
 	}
-	exited := make(chan error, 1)
-	go func() { exited <- cmd.Wait() }()
+	exited := make(chan struct{})
+	go func() {
+		defer close(exited)
+		_ = cmd.Wait() // the kubelet restarts a container whatever its exit code
+	}()
 	return cmd.Process, exited, nil
 }

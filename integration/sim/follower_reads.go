@@ -84,7 +84,8 @@ func (w *World) fetchFromRack(n *node, q rackFetch) rackResult {
 	res := n.m.Fetch(context.Background(), &partition.FetchRequest{
 		ReplicaID: -1, BrokerEpoch: -1, Sequence: -1, Committed: q.committed, MaxBytes: 1 << 20, Rack: w.rackOf(q.near), Listener: listener,
 		Partitions: []partition.FetchPartition{{
-			ID: w.id, FetchOffset: q.offset, LastFetchedEpoch: -1, CurrentLeaderEpoch: q.epoch, LogStartOffset: -1, AckOffset: -1, MaxBytes: maxBytes,
+			ID: w.id, FetchOffset: q.offset, LastFetchedEpoch: -1, CurrentLeaderEpoch: q.epoch, LogStartOffset: -1, AckOffset: -1,
+			MaxBytes: maxBytes,
 		}},
 	}).Wait(context.Background())
 	defer res.Release()

@@ -40,7 +40,7 @@ func (d *doctor) checkSettings(context.Context) {
 	d.skipNodes("configs", func(n *NodeDiagnostics) error { return n.ConfigsErr })
 	d.skipNodes("security and other static settings", func(n *NodeDiagnostics) error {
 		if n.ConfigsErr != nil {
-			return nil // already reported
+			return nil //nolint:nilerr // already reported
 		}
 		return n.SettingsErr
 	})

@@ -12,11 +12,13 @@ import (
 	"cordwood/transport/dialect"
 )
 
-// Messages of balances and decommissions.
 type (
+	// OperationRequest starts, changes or describes a balance or decommission.
 	OperationRequest = dialect.OperationRequest
-	OperationReport  = dialect.OperationReport
-	OperationStatus  = dialect.OperationStatus
+	// OperationReport is the response to an OperationRequest.
+	OperationReport = dialect.OperationReport
+	// OperationStatus is the progress of a balance or decommission.
+	OperationStatus = dialect.OperationStatus
 )
 
 // Actions of an OperationRequest.
