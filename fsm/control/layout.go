@@ -151,10 +151,11 @@ func (p *part) isNew(h *host) bool {
 // accepts reports whether h may get a replica of p.
 func (h *host) accepts(p *part) bool { return h.Eligible && h.Room > p.Bytes && p.isNew(h) }
 
-// crowding counts the replicas of p in h's rack, except the one on without.
+// crowding counts the replicas of p in h's rack, except the one on without. A node without a rack shares none, so that it does not turn off
+// the rack limits of the others.
 func (pl *placer) crowding(p *part, h, without *host) (n int) {
 	for _, other := range p.on {
-		if pl.racked && other != without && other.Rack == h.Rack {
+		if h.Rack != "" && other != without && other.Rack == h.Rack {
 			n++
 		}
 	}

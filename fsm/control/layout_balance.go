@@ -24,7 +24,9 @@ func (l *Layout) Balance(t Tolerance) Placement {
 	b := &leveler{
 		placer: pl, slack: max(t.Share*pl.meanBytes, float64(t.Bytes)), replicaSlack: t.Share * pl.meanReplicas,
 	}
-	b.repairRacks()
+	if pl.racked { // else a node that has no rack yet would attract every crowded replica
+		b.repairRacks()
+	}
 	if b.bytesUneven() || b.replicasUneven() {
 		b.spreadTopics()
 	}

@@ -29,7 +29,7 @@ func (l *Layout) Evacuate(node int32, force bool) (_ Placement, obstacles []stri
 		switch dst := pl.bestHost(p, src); {
 		case dst == nil:
 			obstacles = append(obstacles, pl.whyNoHost(p))
-		case !force && pl.crowding(p, src, src) == 0 && pl.crowding(p, dst, src) > 0:
+		case !force && src.Rack != "" && pl.crowding(p, src, src) == 0 && pl.crowding(p, dst, src) > 0:
 			obstacles = append(obstacles, fmt.Sprintf("too few racks: %s would span fewer racks, as no live node with disk space is in rack %s "+
 				"or an unused one: add a node there, or use --force", p.name(), src.Rack))
 		default:

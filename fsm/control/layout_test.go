@@ -174,6 +174,43 @@ func TestBalanceRespectsRacksDisksAndOtherReassignments(t *testing.T) {
 	require.NotContains(t, next.Partitions[20].Replicas, int32(2), "the fuller node of the rack gives up its replica")
 }
 
+func TestNodeWithoutARackDoesNotDisableTheOthersRacks(t *testing.T) {
+	layout := func(replicas ...int32) *Layout {
+		l := emptyLayout("a", "b", "c", "a", "")
+		for range 20 {
+			l.add("t", 100<<20, replicas...)
+		}
+		return l
+	}
+	requireSpread := func(l *Layout, plan Placement) {
+		t.Helper()
+		require.NotEmpty(t, plan.Moves)
+		for _, p := range l.after(t, plan).Partitions {
+			require.NotSubset(t, p.Replicas, []int32{1, 4}, "both are in rack a")
+		}
+	}
+	l := layout(1, 2, 3)
+	requireSpread(l, l.Balance(manualTolerance))
+
+	l = layout(1, 2, 5)
+	l.Nodes[4].Eligible = false
+	plan, obstacles := l.Evacuate(5, false)
+	require.Empty(t, obstacles)
+	requireSpread(l, plan)
+
+	l = layout(1, 2, 5)
+	l.Nodes[1].Eligible, l.Nodes[2].Eligible = false, false
+	_, obstacles = l.Evacuate(2, false)
+	require.Len(t, obstacles, 20)
+	require.Contains(t, obstacles[0], "too few racks")
+
+	l = emptyLayout("a", "a", "", "") // racks are being set, one node at a time
+	for i := range int32(4) {
+		l.add("t", 100<<20, 1+i, 1+(i^1))
+	}
+	require.Empty(t, l.Balance(manualTolerance).Moves)
+}
+
 func TestBalanceMovesNothingForAPartitionThatCannotBeSplit(t *testing.T) {
 	l := emptyLayout("", "", "")
 	l.add("huge", 1<<40, 1)
