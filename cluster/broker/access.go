@@ -135,7 +135,13 @@ func (b *Broker) authPolicies() map[string]api.LoginPolicy {
 func (b *Broker) accessPolicy() api.AccessPolicy {
 	remembered := newDenialLog(b.log.With("component", "api"), b.cfg.Access.Mode == string(api.AccessEnforce))
 	return api.AccessPolicy{Mode: api.AccessMode(b.cfg.Access.Mode), Super: b.cfg.Access.SuperUsers,
-		AllowIfNoACL: b.cfg.Access.AllowIfNoACL, Refused: remembered.add, Refusals: remembered.all}
+		AllowIfNoACL: b.cfg.Access.AllowIfNoACL, ACLsLoaded: b.metadataLoaded, Refused: remembered.add, Refusals: remembered.all}
+}
+
+// metadataLoaded reports whether this node has applied the metadata up to its own registration, whose raft index is the broker epoch.
+func (b *Broker) metadataLoaded() bool {
+	epoch := b.session.epoch.Load()
+	return epoch > 0 && b.controller.Image().Index() >= uint64(epoch)
 }
 
 // checker checks credentials against the newest metadata.

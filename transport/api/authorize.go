@@ -30,6 +30,8 @@ type AccessPolicy struct {
 	Super []string
 	// AllowIfNoACL allows everything on resources that no ACL covers.
 	AllowIfNoACL bool
+	// ACLsLoaded reports whether this node has applied the metadata that was committed when it started. nil: always.
+	ACLsLoaded func() bool
 	// Refused is called for each denial, also in AccessReport mode. It must not block. May be nil.
 	Refused func(q access.Question, d access.Decision)
 	// Refusals returns the retained denials and the number dropped. May be nil.
@@ -82,7 +84,7 @@ func (h *Handlers) checkACLs(r *transport.Request, op kmsg.ACLOperation, kind km
 		return true // brokers are trusted, and authorize their own clients
 	}
 	q := access.Question{Principal: principalOf(r), Host: r.Conn.Host, Operation: op, Kind: kind, Name: name}
-	q.AllowIfNoACL = h.Node.Access.AllowIfNoACL
+	q.AllowIfNoACL = h.allowsIfNoACL()
 	if h.isSuper(q.Principal) {
 		return true
 	}
@@ -104,11 +106,19 @@ func (h *Handlers) authorizeIdempotentWrite(r *transport.Request) bool {
 	if !h.aclsEnabled(r) || r.Conn.Internal {
 		return true
 	}
+	allowIfNoACL := h.allowsIfNoACL()
 	principal, rules := principalOf(r), h.Metadata.Image().AccessRules()
-	if h.Node.Access.AllowIfNoACL && !rules.Covers(onTopic, access.AnyName) {
+	if allowIfNoACL && !rules.Covers(onTopic, access.AnyName) {
 		return true // without a wildcard ACL, some topic name has none
 	}
 	return h.isSuper(principal) || rules.DecideAny(principal, r.Conn.Host, toWrite, onTopic) || h.authorizeCluster(r, toWriteIdempotent)
+}
+
+// allowsIfNoACL reports whether the absence of an ACL grants access. A starting node already serves HTTP and the inter-broker listener, but
+// its image may lack the ACLs. Call it before reading the image.
+func (h *Handlers) allowsIfNoACL() bool {
+	p := &h.Node.Access
+	return p.AllowIfNoACL && (p.ACLsLoaded == nil || p.ACLsLoaded() || h.Metadata.IsController())
 }
 
 func (h *Handlers) isSuper(principal string) bool {

@@ -544,3 +544,27 @@ func TestFetchSessionBelongsToItsPrincipal(t *testing.T) {
 	require.Len(t, topics, 1)
 	require.Equal(t, kerr.TopicAuthorizationFailed.Code, topics[0].Partitions[0].ErrorCode, "a right that was taken away ends at once")
 }
+
+func TestMissingACLsAllowNothingUntilTheMetadataIsLoaded(t *testing.T) {
+	g, loaded := newGuarded(t), false
+	g.Handlers.Node.Access.AllowIfNoACL, g.Handlers.Node.Access.ACLsLoaded = true, func() bool { return loaded }
+	allowed := func() []bool {
+		describe := kmsg.NewPtrDescribeConfigsRequest()
+		describe.Version = 4
+		describe.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: "1"}}
+		overHTTP := &api.HTTPRequest{Host: "10.0.0.7", Principal: "User:bob", Operation: kmsg.ACLOperationAlter}
+		return []bool{
+			g.ask("bob", describe).(*kmsg.DescribeConfigsResponse).Resources[0].ErrorCode == 0,
+			g.ask("bob", kmsg.NewPtrInitProducerIDRequest()).(*kmsg.InitProducerIDResponse).ErrorCode == 0,
+			g.Handlers.Admit(t.Context(), overHTTP) == nil,
+		}
+	}
+	require.Equal(t, []bool{true, true, true}, allowed(), "the controller has applied everything")
+	g.Elsewhere = true
+	require.Equal(t, []bool{false, false, false}, allowed())
+	loaded = true
+	require.Equal(t, []bool{true, true, true}, allowed())
+	g.grant(t, access.Rule{Principal: "User:treasurer", Operation: kmsg.ACLOperationAll, Kind: kmsg.ACLResourceTypeCluster,
+		Name: access.ClusterName})
+	require.Equal(t, []bool{false, true, false}, allowed(), "one ACL closes the cluster, and topics without one stay open")
+}
