@@ -2,6 +2,8 @@ package api
 
 import (
 	"context"
+	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -25,7 +27,39 @@ func (h *Handlers) withDiagnostics(
 		return body(resp)
 	}
 	return wait(func(ctx context.Context) kmsg.Response {
-		resp.UnknownTags.Set(dialect.TagNodeDebug, h.Node.Debug(ctx).Encode())
+		collect := func() []byte { return h.Node.Debug(context.WithoutCancel(ctx)).Encode() } // other clients may wait for it too
+		resp.UnknownTags.Set(dialect.TagNodeDebug, h.debugCache.get(collect))
 		return resp
 	})
+}
+
+// debugCacheTTL is how long the collected debug data serves further requests.
+const debugCacheTTL = 5 * time.Second
+
+// debugCache shares one encoded dialect.NodeDebug between requests. Collecting it visits every goroutine and metric, and its megabytes
+// count against limits.inflight_bytes only once a response is encoded, so neither cost may grow with the number of requests. Safe for
+// concurrent use.
+type debugCache struct {
+	mu   sync.Mutex
+	body func() []byte // nil if nothing is cached or being collected
+}
+
+// get returns the cached body, which must not be changed. collect must bound its own duration.
+func (c *debugCache) get(collect func() []byte) []byte {
+	c.mu.Lock()
+	if c.body == nil {
+		c.body = sync.OnceValue(func() []byte {
+			defer time.AfterFunc(debugCacheTTL, c.clear)
+			return collect()
+		})
+	}
+	body := c.body
+	c.mu.Unlock()
+	return body()
+}
+
+func (c *debugCache) clear() {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.body = nil
 }

@@ -49,6 +49,7 @@ type Handlers struct {
 	weakOffsets   atomic.Bool   // warnOfWeakOffsets has logged the current config
 	fenceTimes    atomic.Value  // of type fenceTimes, stored by WatchBrokers
 	topicClients  *topicClients
+	debugCache    debugCache
 	httpAuth      *login.BasicAuth
 	usage         usage // of quotas
 
