@@ -1,6 +1,7 @@
 package main
 
 import (
+	"context"
 	"crypto/ecdsa"
 	"crypto/elliptic"
 	"crypto/rand"
@@ -130,10 +131,14 @@ func TestSaysWhyANodeAndTheCommandLineCannotTalk(t *testing.T) {
 		{n.login, "--ca " + n.key, exitConfig, "holds no certificate"},
 		{n.login, "--cert " + n.cert, exitConfig, "rather than a key"},
 	} {
-		r := cordwood(t, c.to, "", append(strings.Fields(c.args), "topic", "list")...)
+		// A slow node may cause a note about retries, so only an exit long before --timeout shows that a mismatch is not retried.
+		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		r := cordwoodCtx(ctx, c.to, "", append(strings.Fields(c.args), "topic", "list", "--timeout", "10m")...)
+		expired := ctx.Err()
+		cancel()
+		require.NoError(t, expired, "%s: to wait does not help: %s", c.args, r.err)
 		require.Equal(t, c.code, r.code, "%s: %s", c.args, r.err)
 		require.Contains(t, r.err, c.err, c.args)
-		require.NotContains(t, r.err, "trying", "%s: to wait does not help", c.args)
 	}
 }
 
