@@ -134,6 +134,7 @@ func (b *bundle) addReport(r *client.DoctorReport, password string) {
 // clusterFiles are fetched as the other commands do it, by file name.
 var clusterFiles = map[string]func(context.Context, *client.Client) (any, error){
 	"quorum":       func(ctx context.Context, c *client.Client) (any, error) { return c.Quorum(ctx) },
+	"operation":    func(ctx context.Context, c *client.Client) (any, error) { return c.Operation(ctx) },
 	"topics":       func(ctx context.Context, c *client.Client) (any, error) { return c.Describe(ctx) },
 	"history":      func(ctx context.Context, c *client.Client) (any, error) { return c.Histories(ctx, "") },
 	"transactions": func(ctx context.Context, c *client.Client) (any, error) { return c.Transactions(ctx, false) },

@@ -92,8 +92,22 @@ func TestBundleHoldsNoSecretsOrRecords(t *testing.T) {
 		"cluster/users.json": "admin", "nodes/1/recent.log": "authentication failed", "nodes/2/metrics.txt": "cordwood_build_info",
 		"nodes/3/stacks.txt": "cordwood/cluster/broker", "nodes/3/settings.json": "user:xxxxx@", "nodes/2/configs.json": "log.retention.ms",
 		"local/files.txt": "orders-0/", "local/meta.properties": "node.id=1", "logs/1-log.log": "DEBUG",
+		"cluster/operation.json": `"continuous"`,
 	} {
 		require.Contains(t, files[name], text, name)
+	}
+
+	// The command masks credentials in logs, but any client with the ACL can request them as the nodes send them.
+	raw, err := client.Diagnose(t.Context(), client.Options{Seeds: []string{n1.External}, Timeout: time.Minute},
+		client.DoctorOptions{Debug: true})
+	require.NoError(t, err)
+	require.Contains(t, raw.Nodes[0].Debug.Log, "authentication failed")
+	for _, n := range raw.Nodes {
+		require.Contains(t, n.Debug.Goroutines, "cordwood/cluster/broker")
+		require.NotContains(t, n.Debug.Goroutines, "(0x", "stacks have no arguments")
+		for _, secret := range secrets {
+			require.NotContains(t, fmt.Sprint(n.Debug, n.Settings), secret, "node %d", n.ID)
+		}
 	}
 
 	cordwood(t, c.Cluster, []int{0}, "user", "add", "bob", "--new-password-file", c.file("password"))

@@ -81,7 +81,7 @@ var clusterChecks = []struct {
 }{
 	{"health", "controller, nodes, partitions, disks, clocks, skew", (*doctor).checkHealth},
 	{"certificates", "expiry", (*doctor).checkCertificates},
-	{"topology", "voters, racks, listeners, drained nodes", (*doctor).checkTopology},
+	{"topology", "voters, racks, listeners, drained nodes, stalled moves", (*doctor).checkTopology},
 	{"versions", "software and metadata level", (*doctor).checkVersions},
 	{"settings", "differences between nodes, contradictions", (*doctor).checkSettings},
 	{"topics", "replication, limits, throttles", (*doctor).checkTopics},

@@ -10,6 +10,9 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/fsm/metadata"
 	"cordwood/transport/dialect"
 )
 
@@ -161,11 +164,13 @@ var (
 		"set node.rack (broker.rack) on every node: replicas are spread over racks only if all nodes have one"}
 	listenerMissing = doctorRule{"listener-missing", SeverityError,
 		"configure the same listeners on every node: clients of a listener cannot use partitions whose leader lacks it"}
-	nodeDrained = doctorRule{"node-drained", SeverityWarning, "restart the node, or run cordwood node drain N --cancel"}
+	nodeDrained      = doctorRule{"node-drained", SeverityWarning, "restart the node, or run cordwood node drain N --cancel"}
+	operationStalled = doctorRule{"operation-stalled", SeverityWarning,
+		"remove the cause, and it continues by itself; see docs/operate/scaling.md#stalls"}
 )
 
 // checkTopology checks what the nodes are registered with.
-func (d *doctor) checkTopology(context.Context) {
+func (d *doctor) checkTopology(ctx context.Context) {
 	var all, voters, rackless []int32
 	listeners := map[string][]int32{}
 	for _, n := range d.View.Nodes {
@@ -208,6 +213,25 @@ func (d *doctor) checkTopology(context.Context) {
 	for _, n := range d.Nodes {
 		if n.FactsErr == nil && n.Facts.Drained {
 			d.found(nodeDrained, "node %d is drained and leads no partitions", n.ID)
+		}
+	}
+	if d.View.Levels().InForce >= metadata.OperationsLevel {
+		d.checkOperation(ctx, d.viewFrom.broker())
+	}
+}
+
+// checkOperation reports a stalled balance or decommission. node forwards the request to the controller.
+func (d *doctor) checkOperation(ctx context.Context, node kmsg.Requestor) {
+	if d.View.Controller < 0 {
+		d.skip("balance and decommission: there is no controller")
+		return
+	}
+	report, err := fetchOperation(ctx, node, int32(min(d.opt.Timeout/3, time.Minute).Milliseconds()))
+	if err != nil {
+		d.skip("balance and decommission: %v", err)
+	} else if op := report.Operation; op != nil {
+		for _, why := range op.Stalls {
+			d.found(operationStalled, "the %s is waiting: %s", op.Kind, why)
 		}
 	}
 }

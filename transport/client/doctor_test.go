@@ -1,6 +1,7 @@
 package client
 
 import (
+	"context"
 	"crypto/x509"
 	"crypto/x509/pkix"
 	"errors"
@@ -11,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/fsm/metadata"
 	"cordwood/transport/dialect"
 )
 
@@ -100,4 +102,28 @@ func TestDoctorDropsConfigsThatMayHoldSecrets(t *testing.T) {
 			{Name: "sasl.oauthbearer.jwks.endpoint.url", Value: new("https://a:b@c")}, {Name: "ssl.key.password", Value: new("x")},
 		},
 	}))
+}
+
+// operationReporter responds to ListPartitionReassignments with its report.
+type operationReporter struct{ OperationReport }
+
+func (r *operationReporter) Request(context.Context, kmsg.Request) (kmsg.Response, error) {
+	resp := kmsg.NewPtrListPartitionReassignmentsResponse()
+	resp.UnknownTags.Set(dialect.TagOperation, r.Encode())
+	return resp, nil
+}
+
+func TestDoctorReportsAStalledOperation(t *testing.T) {
+	d, node := doctorOfNodes("", "", ""), &operationReporter{}
+	check := func() map[string][]string { return findingsOf(d, func() { d.checkOperation(t.Context(), node) }) }
+	require.Empty(t, check(), "none has run")
+	node.Operation = &OperationStatus{
+		OperationSpec: metadata.OperationSpec{Kind: metadata.OperationDecommission, Node: 3}, State: metadata.OperationRunning,
+	}
+	require.Empty(t, check(), "it advances")
+	node.Operation.Stalls = []string{"node 2 has too little free disk space"}
+	require.Equal(t, map[string][]string{"operation-stalled": {"the decommission is waiting: node 2 has too little free disk space"}}, check())
+	d.View.Controller = metadata.NoNode
+	require.Empty(t, check())
+	require.Equal(t, []string{"balance and decommission: there is no controller"}, d.check.NotChecked)
 }

@@ -47,10 +47,14 @@ func (c *Client) Operate(ctx context.Context, q OperationRequest) (*OperationRep
 
 // Operation describes the running balance or decommission, or else the last one.
 func (c *Client) Operation(ctx context.Context) (*OperationReport, error) {
+	return fetchOperation(ctx, c.Client, c.timeoutMillis())
+}
+
+func fetchOperation(ctx context.Context, to kmsg.Requestor, timeoutMillis int32) (*OperationReport, error) {
 	req := kmsg.NewPtrListPartitionReassignmentsRequest()
-	req.TimeoutMillis, req.Topics = c.timeoutMillis(), []kmsg.ListPartitionReassignmentsRequestTopic{}
+	req.TimeoutMillis, req.Topics = timeoutMillis, []kmsg.ListPartitionReassignmentsRequestTopic{}
 	req.UnknownTags.Set(dialect.TagOperation, nil)
-	resp, err := req.RequestWith(ctx, c.Client)
+	resp, err := req.RequestWith(ctx, to)
 	if err != nil {
 		return nil, err
 	}
