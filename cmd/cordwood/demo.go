@@ -8,11 +8,9 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"os/signal"
 	"path/filepath"
 	"strconv"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -50,7 +48,7 @@ to break things. With --stay they keep running without a terminal, until SIGINT 
 Exit codes as of verify: 0, 20 when an acknowledged record is missing, 21 when one is duplicated or out of order.`,
 		Args: takes(0, 0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGHUP)
+			ctx, stop := cancelOnHangup(cmd.Context())
 			defer stop()
 			return runDemo(ctx, a, o)
 		},

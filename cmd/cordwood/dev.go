@@ -8,7 +8,6 @@ import (
 	mathrand "math/rand/v2"
 	"net/netip"
 	"os"
-	"os/signal"
 	"slices"
 	"strconv"
 	"strings"
@@ -77,7 +76,7 @@ Beyond loopback, the fault API requires the token in ` + devTokenVariable + `, o
 			if err := o.check(a, cmd, len(args) > 0); err != nil {
 				return err
 			}
-			ctx, stop := signal.NotifyContext(cmd.Context(), syscall.SIGHUP)
+			ctx, stop := cancelOnHangup(cmd.Context())
 			defer stop()
 			return runDev(ctx, a, o, args)
 		},

@@ -39,7 +39,10 @@ func (a *app) runDevCommand(ctx context.Context, c *dev.Cluster, token string, g
 	grouped := !terminal(a.in)
 	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: grouped}
 	signals := make(chan os.Signal, 1)
-	signal.Notify(signals, os.Interrupt, syscall.SIGTERM, syscall.SIGHUP)
+	signal.Notify(signals, os.Interrupt, syscall.SIGTERM)
+	if !signal.Ignored(syscall.SIGHUP) { // under nohup, the command inherits that it is ignored
+		signal.Notify(signals, syscall.SIGHUP)
+	}
 	defer signal.Stop(signals)
 	if err := ctx.Err(); err != nil {
 		return err

@@ -8,6 +8,7 @@ import (
 	"io"
 	"net/http"
 	"os"
+	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
@@ -78,6 +79,15 @@ func TestDevLeavesNothingAfterASignal(t *testing.T) {
 		require.Equal(t, code, d.stop(signal))
 		requireNothingLeft(t, tmp)
 	}
+}
+
+// The command sends SIGHUP to dev and to itself.
+func TestDevIgnoresAHangupUnderNohup(t *testing.T) {
+	t.Parallel()
+	cmd := exec.CommandContext(limited(t), "nohup", *binaryPath, "dev", "--", "sh", "-c", `kill -HUP $PPID $$ && "$0" fault list`, *binaryPath)
+	cmd.Env = append(os.Environ(), "TMPDIR="+t.TempDir())
+	out, err := cmd.CombinedOutput()
+	require.NoError(t, err, string(out))
 }
 
 func TestDevKeepsADirectory(t *testing.T) {
