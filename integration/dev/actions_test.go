@@ -151,7 +151,8 @@ func TestDevGroupActions(t *testing.T) {
 			m := d.joinGroup(t, group)
 			f := d.fault(t, "add %s --api OffsetCommit --group %s", fault, group)
 			require.ErrorIs(t, m.CommitUncommittedOffsets(limited(t)), kerr.UnknownMemberID)
-			await(t, "the loss of the partitions", m.lost)
+			// The client rejoins at once, and reports its partitions as lost only if a heartbeat fails first.
+			await(t, "the next assignment", m.assigned)
 			require.Equal(t, []string{"x"}, poll(t, m.Client, 1), "the offset was not committed")
 			require.Equal(t, 1, d.fired(t, f))
 		})
