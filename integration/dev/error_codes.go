@@ -27,7 +27,7 @@ func groupErrors(more ...*kerr.Error) []*kerr.Error {
 
 func transactionErrors(more ...*kerr.Error) []*kerr.Error {
 	return append(more, kerr.NotCoordinator, kerr.CoordinatorNotAvailable, kerr.CoordinatorLoadInProgress, kerr.ConcurrentTransactions,
-		kerr.ProducerFenced, kerr.TransactionalIDAuthorizationFailed, kerr.UnknownServerError)
+		kerr.ProducerFenced, kerr.InvalidProducerEpoch, kerr.TransactionalIDAuthorizationFailed, kerr.UnknownServerError)
 }
 
 var offsetCommitErrors = list(kerr.UnknownTopicOrPartition, kerr.TopicAuthorizationFailed, kerr.OffsetMetadataTooLarge)
@@ -37,7 +37,8 @@ var errorCodes = map[kmsg.Key]codes{
 	kmsg.Produce: {
 		item: leaderErrors(kerr.RequestTimedOut, kerr.NotEnoughReplicas, kerr.NotEnoughReplicasAfterAppend, kerr.MessageTooLarge,
 			kerr.RecordListTooLarge, kerr.CorruptMessage, kerr.InvalidRecord, kerr.InvalidTimestamp, kerr.UnknownTopicID,
-			kerr.OutOfOrderSequenceNumber, kerr.UnknownProducerID, kerr.InvalidTxnState, kerr.TransactionAbortable),
+			kerr.OutOfOrderSequenceNumber, kerr.UnknownProducerID, kerr.InvalidTxnState, kerr.TransactionAbortable,
+			kerr.InvalidProducerIDMapping, kerr.InvalidTopicException),
 		request: list(kerr.InvalidProducerEpoch, kerr.TransactionalIDAuthorizationFailed),
 	},
 	kmsg.Fetch: {item: leaderErrors(kerr.OffsetOutOfRange, kerr.FencedLeaderEpoch, kerr.UnknownLeaderEpoch, kerr.UnknownTopicID,
@@ -52,17 +53,19 @@ var errorCodes = map[kmsg.Key]codes{
 		kerr.TransactionalIDAuthorizationFailed)},
 	kmsg.JoinGroup: {request: groupErrors(kerr.CoordinatorLoadInProgress, kerr.UnknownMemberID, kerr.FencedInstanceID,
 		kerr.RebalanceInProgress, kerr.InconsistentGroupProtocol, kerr.InvalidSessionTimeout, kerr.GroupMaxSizeReached)},
-	kmsg.SyncGroup:  {request: groupErrors(kerr.UnknownMemberID, kerr.FencedInstanceID, kerr.IllegalGeneration, kerr.RebalanceInProgress)},
+	kmsg.SyncGroup: {request: groupErrors(kerr.UnknownMemberID, kerr.FencedInstanceID, kerr.IllegalGeneration, kerr.RebalanceInProgress,
+		kerr.InconsistentGroupProtocol)},
 	kmsg.Heartbeat:  {request: groupErrors(kerr.UnknownMemberID, kerr.FencedInstanceID, kerr.IllegalGeneration, kerr.RebalanceInProgress)},
 	kmsg.LeaveGroup: {request: groupErrors(kerr.CoordinatorLoadInProgress)},
 	kmsg.ConsumerGroupHeartbeat: {request: groupErrors(kerr.CoordinatorLoadInProgress, kerr.UnknownMemberID, kerr.FencedMemberEpoch,
-		kerr.UnreleasedInstanceID, kerr.UnsupportedAssignor, kerr.GroupMaxSizeReached, kerr.TopicAuthorizationFailed)},
+		kerr.UnreleasedInstanceID, kerr.UnsupportedAssignor, kerr.GroupMaxSizeReached, kerr.TopicAuthorizationFailed, kerr.GroupIDNotFound,
+		kerr.FencedInstanceID)},
 	kmsg.OffsetCommit: {
-		item: offsetCommitErrors,
+		item: slices.Concat(offsetCommitErrors, list(kerr.UnknownTopicID)),
 		request: groupErrors(kerr.CoordinatorLoadInProgress, kerr.UnknownMemberID, kerr.FencedInstanceID, kerr.IllegalGeneration,
-			kerr.RebalanceInProgress, kerr.StaleMemberEpoch, kerr.InvalidCommitOffsetSize),
+			kerr.RebalanceInProgress, kerr.StaleMemberEpoch, kerr.InvalidCommitOffsetSize, kerr.GroupIDNotFound),
 	},
-	kmsg.OffsetFetch: {request: groupErrors(kerr.CoordinatorLoadInProgress)},
+	kmsg.OffsetFetch: {item: list(kerr.UnstableOffsetCommit), request: groupErrors(kerr.CoordinatorLoadInProgress)},
 
 	kmsg.InitProducerID: {request: transactionErrors(kerr.InvalidTransactionTimeout, kerr.ClusterAuthorizationFailed)},
 	kmsg.AddPartitionsToTxn: {request: transactionErrors(kerr.InvalidProducerIDMapping, kerr.InvalidTxnState, kerr.TopicAuthorizationFailed,
@@ -72,13 +75,15 @@ var errorCodes = map[kmsg.Key]codes{
 	kmsg.TxnOffsetCommit: {
 		item: offsetCommitErrors,
 		request: groupErrors(kerr.CoordinatorLoadInProgress, kerr.UnknownMemberID, kerr.FencedInstanceID, kerr.IllegalGeneration,
-			kerr.InvalidProducerEpoch, kerr.TransactionalIDAuthorizationFailed, kerr.TransactionAbortable),
+			kerr.InvalidProducerEpoch, kerr.TransactionalIDAuthorizationFailed, kerr.TransactionAbortable, kerr.InvalidTxnState,
+			kerr.InvalidCommitOffsetSize),
 	},
 
 	kmsg.CreateTopics: {item: list(kerr.TopicAlreadyExists, kerr.TopicAuthorizationFailed, kerr.PolicyViolation, kerr.InvalidConfig,
-		kerr.InvalidReplicationFactor, kerr.InvalidPartitions, kerr.NotController, kerr.RequestTimedOut)},
+		kerr.InvalidReplicationFactor, kerr.InvalidPartitions, kerr.NotController, kerr.RequestTimedOut, kerr.InvalidTopicException,
+		kerr.InvalidReplicaAssignment)},
 	kmsg.CreatePartitions: {item: list(kerr.UnknownTopicOrPartition, kerr.TopicAuthorizationFailed, kerr.InvalidPartitions,
-		kerr.NotController, kerr.RequestTimedOut)},
+		kerr.NotController, kerr.RequestTimedOut, kerr.InvalidReplicaAssignment, kerr.PolicyViolation)},
 	kmsg.DeleteRecords: {item: leaderErrors(kerr.OffsetOutOfRange, kerr.PolicyViolation, kerr.RequestTimedOut)},
 }
 
@@ -94,13 +99,21 @@ func errorName(e *kerr.Error) string {
 var firstVersion = map[*kerr.Error]map[kmsg.Key]int16{
 	kerr.KafkaStorageError:    {kmsg.Produce: 4, kmsg.Fetch: 6},
 	kerr.InvalidRecord:        {kmsg.Produce: 8},
-	kerr.UnknownTopicID:       {kmsg.Produce: 13, kmsg.Fetch: 13},
-	kerr.FencedLeaderEpoch:    {kmsg.Fetch: 9, kmsg.ListOffsets: 4},
-	kerr.UnknownLeaderEpoch:   {kmsg.Fetch: 9, kmsg.ListOffsets: 4},
+	kerr.UnknownTopicID:       {kmsg.Produce: 13, kmsg.Fetch: 13, kmsg.OffsetCommit: 10},
+	kerr.GroupIDNotFound:      {kmsg.OffsetCommit: 9},
 	kerr.OffsetNotAvailable:   {kmsg.ListOffsets: 5},
 	kerr.StaleMemberEpoch:     {kmsg.OffsetCommit: 9},
 	kerr.TransactionAbortable: {kmsg.Produce: 11, kmsg.EndTxn: 4, kmsg.TxnOffsetCommit: 4},
 	kerr.ProducerFenced:       {kmsg.InitProducerID: 4, kmsg.AddPartitionsToTxn: 2, kmsg.AddOffsetsToTxn: 2, kmsg.EndTxn: 2},
+
+	kerr.CoordinatorLoadInProgress: {kmsg.TxnOffsetCommit: 2},
+	kerr.InconsistentGroupProtocol: {kmsg.SyncGroup: 5},
+}
+
+// replacedBy lists the errors that Kafka sends only in the versions before the first one of another error.
+var replacedBy = map[*kerr.Error]*kerr.Error{
+	kerr.InvalidProducerEpoch: kerr.ProducerFenced,
+	kerr.LeaderNotAvailable:   kerr.OffsetNotAvailable,
 }
 
 // canReturn reports whether Kafka could answer this particular request with an error of its API.
@@ -109,13 +122,23 @@ func canReturn(q *request, e *kerr.Error) bool {
 	if version < firstVersion[e][q.key()] || slices.Contains(errorCodes[q.key()].item, e) && len(q.items()) == 0 {
 		return false
 	}
+	if first, replaced := firstVersion[replacedBy[e]][q.key()]; replaced && version >= first {
+		return false
+	}
 	switch req := q.body.(type) {
 	case *kmsg.ProduceRequest:
 		return produceCanReturn(req, e)
 	case *kmsg.MetadataRequest:
 		return version >= 1 // in version 0, no topics means all topics
 	case *kmsg.OffsetFetchRequest:
+		if e == kerr.UnstableOffsetCommit {
+			return req.RequireStable
+		}
 		return version >= 2 // the first with an error for the whole request
+	case *kmsg.ConsumerGroupHeartbeatRequest:
+		if req.MemberEpoch == 0 && (e == kerr.UnknownMemberID || e == kerr.FencedMemberEpoch) {
+			return false // the member is joining
+		}
 	case *kmsg.AddPartitionsToTxnRequest:
 		return version < 4 // later ones are for brokers
 	case *kmsg.FindCoordinatorRequest:
@@ -124,15 +147,29 @@ func canReturn(q *request, e *kerr.Error) bool {
 		if req.TransactionalID == nil {
 			return e == kerr.CoordinatorLoadInProgress || e == kerr.ClusterAuthorizationFailed || e == kerr.UnknownServerError
 		}
-		return e != kerr.ClusterAuthorizationFailed && (e != kerr.ProducerFenced || req.ProducerID >= 0)
+		return e != kerr.ClusterAuthorizationFailed && (e != kerr.ProducerFenced && e != kerr.InvalidProducerEpoch || req.ProducerID >= 0)
 	}
 	switch e {
 	case kerr.UnknownMemberID, kerr.IllegalGeneration, kerr.StaleMemberEpoch:
 		return q.memberID() != ""
 	case kerr.FencedInstanceID, kerr.UnreleasedInstanceID:
 		return text(q.fields(), "InstanceID") != ""
+	case kerr.FencedLeaderEpoch, kerr.UnknownLeaderEpoch:
+		return hasLeaderEpoch(q)
 	}
 	return true
+}
+
+// hasLeaderEpoch reports whether a request asks the leader to check its epoch. Some clients always send -1.
+func hasLeaderEpoch(q *request) bool {
+	for _, t := range elements(q.fields(), "Topics") {
+		for _, p := range elements(t, "Partitions") {
+			if p.FieldByName("CurrentLeaderEpoch").Int() >= 0 {
+				return true
+			}
+		}
+	}
+	return false
 }
 
 func produceCanReturn(req *kmsg.ProduceRequest, e *kerr.Error) bool {
@@ -141,7 +178,8 @@ func produceCanReturn(req *kmsg.ProduceRequest, e *kerr.Error) bool {
 		return req.Acks == -1
 	case kerr.OutOfOrderSequenceNumber, kerr.UnknownProducerID:
 		return hasSequence(req, math.MaxInt32)
-	case kerr.InvalidTxnState, kerr.TransactionAbortable, kerr.InvalidProducerEpoch, kerr.TransactionalIDAuthorizationFailed:
+	case kerr.InvalidTxnState, kerr.TransactionAbortable, kerr.InvalidProducerEpoch, kerr.TransactionalIDAuthorizationFailed,
+		kerr.InvalidProducerIDMapping:
 		return req.TransactionID != nil
 	}
 	return true

@@ -11,11 +11,14 @@ import (
 // injectError makes a request fail as the rule says. It removes from q what must not be applied, and returns the function that adds the
 // errors to the response. If forward is false, nothing is left for the node and edit applies to an empty response.
 func injectError(q *request, r *rule) (edit func(kmsg.Response), forward bool) {
-	if followsEffect(r.err) {
+	if followsEffect(r.err) || r.err == kerr.UnstableOffsetCommit {
 		return func(resp kmsg.Response) { overwriteErrors(q, resp, r) }, true
 	}
 	perItem := slices.Contains(errorCodes[q.key()].item, r.err)
-	if !perItem && len(errorCodes[q.key()].item) == 0 && q.key() != kmsg.AddPartitionsToTxn {
+	switch {
+	case q.key() == kmsg.AddPartitionsToTxn:
+		return failAddPartitions(q, r), false
+	case q.key() == kmsg.OffsetFetch, len(errorCodes[q.key()].item) == 0:
 		return func(resp kmsg.Response) { failRequest(q, resp, r.err) }, false
 	}
 	removed := removeItems(q, func(i item) bool { return !perItem || r.selects(i) })
@@ -24,6 +27,17 @@ func injectError(q *request, r *rule) (edit func(kmsg.Response), forward bool) {
 	}
 	forward = q.key() == kmsg.Metadata || len(elements(q.fields(), "Topics")) > 0
 	return func(resp kmsg.Response) { addErrors(resp, removed, r.err) }, forward
+}
+
+// failAddPartitions adds no partition. An error about a topic is reported only for the selected partitions.
+func failAddPartitions(q *request, r *rule) (edit func(kmsg.Response)) {
+	aboutTopic := r.err == kerr.TopicAuthorizationFailed || r.err == kerr.UnknownTopicOrPartition
+	failed := removeItems(q, func(i item) bool { return !aboutTopic || r.selects(i) })
+	others := removeItems(q, func(item) bool { return true })
+	return func(resp kmsg.Response) {
+		addErrors(resp, failed, r.err)
+		addErrors(resp, others, kerr.OperationNotAttempted)
+	}
 }
 
 // removedTopic is a topic of a request, and those of its partitions that were removed. There are none in an API without partitions.
@@ -130,7 +144,14 @@ func overwriteErrors(q *request, resp kmsg.Response, r *rule) {
 			setError(entry, r.err)
 		}
 	}
-	for _, t := range elements(reflect.ValueOf(resp).Elem(), "Topics") {
+	fields := reflect.ValueOf(resp).Elem()
+	topics := elements(fields, "Topics")
+	for _, g := range elements(fields, "Groups") { // OffsetFetch
+		if r.Group == "" || r.Group == text(g, "Group") {
+			topics = append(topics, elements(g, "Topics")...)
+		}
+	}
+	for _, t := range topics {
 		if !t.FieldByName("Partitions").IsValid() {
 			overwrite(t, item{q.nameOf(t), noPartition})
 		}

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -109,6 +110,75 @@ func TestErrorsSkipRequestsThatCannotGetThem(t *testing.T) {
 		plain := &kmsg.ProduceRequest{Version: 9, Acks: 1, Topics: []kmsg.ProduceRequestTopic{{Topic: "a"}}}
 		require.Equal(t, want, r.matches(&request{body: plain}), name)
 	}
+}
+
+func TestErrorsDependOnTheVersionAndTheEpochs(t *testing.T) {
+	fetch := func(version int16, leaderEpoch int32) kmsg.Request {
+		partitions := []kmsg.FetchRequestTopicPartition{{CurrentLeaderEpoch: leaderEpoch}}
+		return &kmsg.FetchRequest{Version: version, Topics: []kmsg.FetchRequestTopic{{Topic: "a", Partitions: partitions}}}
+	}
+	for i, tc := range []struct {
+		body kmsg.Request
+		err  *kerr.Error
+		want bool
+	}{
+		{fetch(11, 0), kerr.FencedLeaderEpoch, true},
+		{fetch(11, -1), kerr.FencedLeaderEpoch, false},
+		{fetch(8, 0), kerr.UnknownLeaderEpoch, false},
+		{&kmsg.EndTxnRequest{Version: 1}, kerr.InvalidProducerEpoch, true},
+		{&kmsg.EndTxnRequest{Version: 1}, kerr.ProducerFenced, false},
+		{&kmsg.EndTxnRequest{Version: 2}, kerr.InvalidProducerEpoch, false},
+		{&kmsg.TxnOffsetCommitRequest{Version: 3}, kerr.InvalidProducerEpoch, true},
+		{&kmsg.TxnOffsetCommitRequest{Version: 1}, kerr.CoordinatorLoadInProgress, false},
+		{sampleRequest(kmsg.ListOffsets, 4).body, kerr.LeaderNotAvailable, true},
+		{sampleRequest(kmsg.ListOffsets, 5).body, kerr.LeaderNotAvailable, false},
+		{sampleRequest(kmsg.OffsetFetch, 8).body, kerr.UnstableOffsetCommit, false},
+		{&kmsg.ConsumerGroupHeartbeatRequest{MemberID: "m"}, kerr.FencedMemberEpoch, false},
+		{&kmsg.ConsumerGroupHeartbeatRequest{MemberID: "m", MemberEpoch: 1}, kerr.FencedMemberEpoch, true},
+	} {
+		q, err := decodeRequest((&request{body: tc.body}).encode()[sizeBytes:], nameByID)
+		require.NoError(t, err)
+		r, err := compile(Spec{Action: actionError, API: q.key().Name(), Error: tc.err.Message}, testAPIs)
+		require.NoError(t, err)
+		require.Equal(t, tc.want, r.matches(q), "case %d", i)
+	}
+}
+
+func TestAddPartitionsToTxnBlamesOnlyTheSelectedTopic(t *testing.T) {
+	r, err := parse(`{"action":"error","api":"AddPartitionsToTxn","error":"TOPIC_AUTHORIZATION_FAILED","topic":"b"}`)
+	require.NoError(t, err)
+	edit, forward := injectError(sampleRequest(kmsg.AddPartitionsToTxn, 3), r)
+	require.False(t, forward)
+	var resp kmsg.AddPartitionsToTxnResponse
+	edit(&resp)
+	got := map[string][]error{}
+	for _, topic := range resp.Topics {
+		for _, p := range topic.Partitions {
+			got[topic.Topic] = append(got[topic.Topic], kerr.ErrorForCode(p.ErrorCode))
+		}
+	}
+	require.Equal(t, map[string][]error{
+		"a": {kerr.OperationNotAttempted, kerr.OperationNotAttempted}, "b": {kerr.TopicAuthorizationFailed, kerr.TopicAuthorizationFailed},
+	}, got)
+}
+
+func TestUnstableOffsetCommitHidesOnlyTheSelectedOffset(t *testing.T) {
+	r, err := parse(`{"action":"error","api":"OffsetFetch","error":"UNSTABLE_OFFSET_COMMIT","group":"b","topic":"a","partition":1}`)
+	require.NoError(t, err)
+	q := sampleRequest(kmsg.OffsetFetch, 8)
+	q.body.(*kmsg.OffsetFetchRequest).RequireStable = true
+	require.True(t, r.matches(q))
+	edit, forward := injectError(q, r)
+	require.True(t, forward)
+	var got, want kmsg.OffsetFetchResponse
+	for _, resp := range []*kmsg.OffsetFetchResponse{&got, &want} {
+		fill(reflect.ValueOf(resp).Elem(), 0)
+		resp.Topics = nil // only before version 8
+	}
+	hidden := &want.Groups[1].Topics[0].Partitions[1]
+	hidden.ErrorCode, hidden.Offset = kerr.UnstableOffsetCommit.Code, -1
+	edit(&got)
+	require.Equal(t, want, got)
 }
 
 func TestChaosSparesOnlyTheFirstBatchOfAProducer(t *testing.T) {

@@ -1,6 +1,7 @@
 package dev
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -49,11 +50,12 @@ func (c *Cluster) findNode(ctx context.Context, admin *client.Client, f *fault) 
 	if err != nil {
 		return 0, "", err
 	}
-	i := slices.IndexFunc(view.Partitions, func(p nemesis.Partition) bool { return p.Topic == f.Topic && p.ID == *f.Partition })
+	partition := *cmp.Or(f.Partition, new(int32))
+	i := slices.IndexFunc(view.Partitions, func(p nemesis.Partition) bool { return p.Topic == f.Topic && p.ID == partition })
 	if i < 0 {
-		return 0, "", fmt.Errorf("partition %d of topic %q does not exist", *f.Partition, f.Topic)
+		return 0, "", fmt.Errorf("partition %d of topic %q does not exist", partition, f.Topic)
 	}
-	return view.Partitions[i].Leader, fmt.Sprintf("leader of %s/%d", f.Topic, *f.Partition), nil
+	return view.Partitions[i].Leader, fmt.Sprintf("leader of %s/%d", f.Topic, partition), nil
 }
 
 // breakNode kills, pauses or isolates a node until the fault's downtime is over or the fault is cleared.

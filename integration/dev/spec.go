@@ -107,7 +107,8 @@ func compile(s Spec, served []kmsg.Key) (*rule, error) {
 			return nil, err
 		}
 	}
-	if r.target == onLeader && r.Partition == nil {
+	// The default also narrows the match, and a request without partitions would never satisfy that.
+	if r.target == onLeader && r.Partition == nil && (r.API == "" || slices.Contains(matchFields(r.key), fieldPartition)) {
 		r.Partition = new(int32)
 	}
 	return r, nil

@@ -73,6 +73,12 @@ func TestSpecDefaults(t *testing.T) {
 	require.Equal(t, []any{int32(0), 1, 2 * time.Second, true}, []any{*r.Partition, r.Count, r.downtime, r.immediate()})
 }
 
+func TestLeaderActionMatchesAnAPIWithoutPartitions(t *testing.T) {
+	r, err := parse(`{"action":"kill-leader","topic":"a","api":"Metadata"}`)
+	require.NoError(t, err)
+	require.True(t, r.matches(sampleRequest(kmsg.Metadata, 9)))
+}
+
 func TestChaosSpecsAreValid(t *testing.T) {
 	for _, s := range chaosSpecs {
 		r, err := compile(s, testAPIs)
