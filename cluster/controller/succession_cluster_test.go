@@ -39,10 +39,7 @@ func startPatient(t *testing.T, nodes int, options func(*Options)) (tc *testClus
 		all = append(all, id)
 		tc.nodes[id].start()
 	}
-	founder := tc.nodes[1].ctl
-	eventually(t, "node 1 creates the cluster", func() bool { return founder.node.raft.LastIndex() > 0 })
-	require.NoError(t, founder.node.elect(raft.Server{ID: founder.node.id, Address: founder.node.stream.advertise}))
-	tc.awaitVoters(all...)
+	tc.awaitVoters(all...) // the founder does not wait for an election timeout
 	leader = tc.awaitController()
 	last := leader.ctl.node.raft.LastIndex()
 	for _, n := range tc.followers(leader) {
