@@ -16,12 +16,14 @@ from confluent_kafka import Consumer, KafkaError, Message, Producer, TopicPartit
 WRONG = bool(os.environ.get("WRONG_CLIENT"))
 DIGITS = list("0123456789")
 TIMEOUT = 60
+# By default, urllib sends even requests for 127.0.0.1 to $http_proxy.
+HTTP = urllib.request.build_opener(urllib.request.ProxyHandler({}))
 
 
 def call(method: str, path: str = "", body: object = None) -> dict[str, Any]:
     url = f"{os.environ['CORDWOOD_DEV_URL']}/v1/faults{path}"
     try:
-        with urllib.request.urlopen(urllib.request.Request(url, json.dumps(body).encode(), method=method), timeout=TIMEOUT) as response:
+        with HTTP.open(urllib.request.Request(url, json.dumps(body).encode(), method=method), timeout=TIMEOUT) as response:
             result: dict[str, Any] = json.load(response)
             return result
     except urllib.error.HTTPError as error:
