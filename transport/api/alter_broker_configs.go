@@ -63,6 +63,8 @@ func (h *Handlers) acceptBrokerEdit(img *metadata.Image, node int32, e edit) (st
 	case s.Topic == metadata.SettingMaxMessageBytes && limit > 0 && n >= limit:
 		return "", apiErrorf(kerr.InvalidRequest, "%s must be less than limits.request_max_bytes (%d): no request could carry such a batch",
 			e.name, limit)
+	case s.Topic == metadata.SettingRetentionMS && value == "0": // as in Kafka, only a topic's own value may be 0
+		return "", apiErrorf(kerr.InvalidRequest, "%s must be -1 (no limit) or at least 1: 0 would expire every record at once", e.name)
 	case s.Name == metadata.SettingPartitions && n >= maxPartitionsPerRequest:
 		return "", apiErrorf(kerr.InvalidRequest, "%s must be less than %d: no request may create more", e.name, maxPartitionsPerRequest)
 	}

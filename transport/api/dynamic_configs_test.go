@@ -67,6 +67,8 @@ func TestRejectsInvalidBrokerConfigsWhole(t *testing.T) {
 	before := w.Image().Index()
 	for _, x := range [][4]string{
 		{"", "log.retention.ms", "-2", "must be at least -1"},
+		{"", "log.retention.ms", "0", "must be -1 (no limit) or at least 1"},
+		{"1", "log.retention.ms", " 00", "must be -1 (no limit) or at least 1"},
 		{"", "log.retention.ms", "3d", "must be a 64-bit integer"},
 		{"", "log.level", "loud", "must be one of debug, info, warn, error"},
 		{"", "max.connections", "0", "must be at least 100"},
