@@ -48,11 +48,17 @@ type goAPI struct {
 	aliases map[string]string // qualified alias name to the type that it denotes
 }
 
-var qualifiedName = regexp.MustCompile(`cordwood/[\w/]+\.\w+`)
+var (
+	qualifiedName = regexp.MustCompile(`cordwood/[\w/]+\.\w+`)
+	// The compiler names the results of a function that returns from a loop over an iterator. Recorded lines contain those names.
+	generatedResult = regexp.MustCompile(`#rv\d+ `)
+	singleResult    = regexp.MustCompile(`\) \(([^(),]+)\)`) // in parentheses only because it had a name
+)
 
-// resolveAliases gives a line the same form before and after a type was renamed and left an alias.
+// resolveAliases gives a line the same form before and after a type was renamed and left an alias, or a result was named.
 func (a *goAPI) resolveAliases(line string) string {
 	declared, rest, _ := strings.Cut(line, " ")
+	rest = singleResult.ReplaceAllString(generatedResult.ReplaceAllString(rest, ""), ") $1")
 	return declared + " " + qualifiedName.ReplaceAllStringFunc(rest, func(name string) string {
 		if target, ok := a.aliases[name]; ok {
 			name = target
@@ -170,6 +176,8 @@ func TestGoAPIDetectsBreakingChanges(t *testing.T) {
 		{"rename with alias", "type A struct{ X int }; func F(a A) {}", "type B struct{ X, Y int }; type A = B; func F(b B) {}", ""},
 		{"rename without alias", "type A int", "type B int", "p.A type int"},
 		{"signature", "func F(int) {}", "func F(chan int) {}", "p.F func(int)"},
+		{"named result", "func F() (n int) { return }", "func F() int { return 0 }", ""},
+		{"result type", "func F() (n int) { return }", "func F() bool { return false }", "p.F func() (int)"},
 		{"field", "type A struct{ X int }", "type A struct{ Y int }", "p.A.X field int"},
 		{"interface method", "type I interface{ M() }", "type I interface{ M(); N() }", "p.I type interface [M], sealed false"},
 		{"enumeration", "type K int; const C K = 1", "type K int; const C K = 2", "p.C const cordwood/p.K = 1"},
