@@ -71,7 +71,7 @@ func (a *app) runDevCommand(ctx context.Context, c *dev.Cluster, token string, g
 			fmt.Fprintln(a.err, "cordwood dev:", visibleLines(err.Error()))
 		case s := <-signals:
 			if !grouped && s == os.Interrupt {
-				continue // the terminal has sent it to the command too, which may be a shell or a debugger that goes on
+				continue // the terminal has sent it to the command too, which may be a shell or a debugger that keeps running
 			}
 			_ = syscall.Kill(target, s.(syscall.Signal)) // it may have just exited
 			if deadline == nil {

@@ -31,7 +31,7 @@ func (c *Cluster) add(ctx context.Context, r *rule) (*fault, error) {
 	return f, nil
 }
 
-// onRequest changes the cluster as a fault demands, before the request that fired it goes on.
+// onRequest changes the cluster as a fault demands, before the request that fired it is forwarded.
 func (c *Cluster) onRequest(ctx context.Context, f *fault, q *request) {
 	ctx = context.WithoutCancel(ctx) // killing a node closes this very connection
 	if f.target != onRequest {

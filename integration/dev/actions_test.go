@@ -176,7 +176,7 @@ func TestDevFencesProducers(t *testing.T) {
 	}
 }
 
-// A client must find another leader or coordinator, and go on without losing a record or an offset.
+// A client must find another leader or coordinator, and continue without losing a record or an offset.
 func TestDevNodeActions(t *testing.T) {
 	t.Parallel()
 	for _, verb := range []string{verbKill, verbPause, verbIsolate} {
@@ -199,12 +199,12 @@ func TestDevNodeActions(t *testing.T) {
 
 				f := d.fault(t, "add %s-%s %s --duration 1h", verb, role, target)
 				require.Equal(t, []any{before, true}, []any{f.Node, f.Active})
-				require.Eventually(t, func() bool { now := holder(); return now > 0 && now != before }, patience, 50*time.Millisecond)
+				require.Eventually(t, func() bool { now := holder(); return now > 0 && now != before }, maxWait, 50*time.Millisecond)
 				require.EqualValues(t, 1, mustSend(t, m.Client, "y").Offset)
 				require.Eventually(t, func() bool {
 					offsets, err := admin.FetchOffsets(limited(t), "t")
 					return err == nil && offsets["t"][0].At == 1
-				}, patience, 50*time.Millisecond)
+				}, maxWait, 50*time.Millisecond)
 
 				require.Equal(t, 1, d.fired(t, f))
 				out, code := d.cli(t, "health", "--exit-when-healthy", "--timeout", "1m", "-b", d.Brokers[before-1])
@@ -221,6 +221,6 @@ func TestDevHealsAKilledNodeAfterTheDuration(t *testing.T) {
 	f := d.fault(t, "add kill-leader --topic t --api Produce --nth 2 --duration 200ms")
 	mustSend(t, c, "before")
 	mustSend(t, c, "after")
-	require.Equal(t, []string{"before", "after"}, poll(t, c, 2))
+	requireLog(t, c, "t", []string{"before", "after"})
 	require.Equal(t, 1, d.fired(t, f))
 }

@@ -190,7 +190,7 @@ func (c *Cluster) startNodes() (err error) {
 	return c.nodes.Start()
 }
 
-// onProcess keeps a node's proxy in step with its process, whoever kills or starts it.
+// onProcess keeps a node's proxy in sync with its process, whichever fault kills or starts it.
 func (c *Cluster) onProcess(id, pid int, running bool) {
 	if c.opt.OnProcess != nil {
 		c.opt.OnProcess(pid, running)

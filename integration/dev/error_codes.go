@@ -116,7 +116,7 @@ var replacedBy = map[*kerr.Error]*kerr.Error{
 	kerr.LeaderNotAvailable:   kerr.OffsetNotAvailable,
 }
 
-// canReturn reports whether Kafka could answer this particular request with an error of its API.
+// canReturn reports whether Kafka could respond to this particular request with an error of its API.
 func canReturn(q *request, e *kerr.Error) bool {
 	version := q.body.GetVersion()
 	if version < firstVersion[e][q.key()] || slices.Contains(errorCodes[q.key()].item, e) && len(q.items()) == 0 {

@@ -7,6 +7,7 @@ import (
 	"bytes"
 	"context"
 	"encoding/json"
+	"errors"
 	"flag"
 	"fmt"
 	"os"
@@ -16,7 +17,9 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/load"
@@ -24,7 +27,7 @@ import (
 
 var binaryPath = flag.String("binary", "../../bin/cordwood", "the binary under test")
 
-const patience = 90 * time.Second
+const maxWait = 90 * time.Second
 
 // instance is a running `cordwood dev`.
 type instance struct {
@@ -38,7 +41,7 @@ type instance struct {
 }
 
 func limited(t *testing.T) context.Context {
-	ctx, cancel := context.WithTimeout(context.Background(), patience)
+	ctx, cancel := context.WithTimeout(context.Background(), maxWait)
 	t.Cleanup(cancel)
 	return ctx
 }
@@ -89,7 +92,7 @@ func requireNothingLeft(t *testing.T, tmp string) {
 		pids, err := load.ProcessesNaming(tmp)
 		files, unreadable := os.ReadDir(tmp)
 		return err == nil && unreadable == nil && len(pids) == 0 && len(files) == 0
-	}, patience, 20*time.Millisecond, "processes or files are left in %s", tmp)
+	}, maxWait, 20*time.Millisecond, "processes or files are left in %s", tmp)
 }
 
 // cli runs a command against the instance, and returns its output and exit code.
@@ -142,6 +145,18 @@ func mustSend(t *testing.T, c *kgo.Client, value string) *kgo.Record {
 	return r
 }
 
+// requireLog checks all records of a topic with one partition, which c consumes from its start. Polling alone would miss extra records
+// at the end.
+func requireLog(t *testing.T, c *kgo.Client, topic string, want []string) {
+	t.Helper()
+	require.Equal(t, want, poll(t, c, len(want)))
+	require.EventuallyWithT(t, func(ct *assert.CollectT) {
+		ends, err := kadm.NewClient(c).ListEndOffsets(limited(t), topic)
+		require.NoError(ct, errors.Join(err, ends.Error()))
+		require.EqualValues(ct, len(want), ends[topic][0].Offset)
+	}, maxWait, 50*time.Millisecond, "the end offset")
+}
+
 // poll returns at least n values.
 func poll(t *testing.T, c *kgo.Client, n int) (values []string) {
 	t.Helper()
@@ -156,7 +171,7 @@ func await(t *testing.T, what string, event <-chan struct{}) {
 	t.Helper()
 	select {
 	case <-event:
-	case <-time.After(patience):
+	case <-time.After(maxWait):
 		t.Fatal("timed out waiting for " + what)
 	}
 }

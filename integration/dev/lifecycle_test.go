@@ -35,7 +35,7 @@ func TestDevRunsTwentyInstancesAtOnce(t *testing.T) {
 		addresses[d.Brokers[0]], addresses[strings.TrimPrefix(d.URL, "http://")] = true, true
 		c := d.client(t, "t", kgo.ConsumerGroup("g"), kgo.ConsumeTopics("t"))
 		mustSend(t, c, fmt.Sprint(i))
-		require.Equal(t, []string{fmt.Sprint(i)}, poll(t, c, 1))
+		requireLog(t, c, "t", []string{fmt.Sprint(i)})
 		c.Close()
 	}
 	require.Len(t, addresses, 40)
@@ -102,7 +102,7 @@ func TestDevKeepsADirectory(t *testing.T) {
 				c := d.client(t, "t", kgo.ConsumeTopics("t"))
 				want = append(want, signal.String())
 				mustSend(t, c, signal.String())
-				require.Equal(t, want, poll(t, c, len(want)))
+				requireLog(t, c, "t", want)
 				offsets, err := kadm.NewClient(c).FetchOffsets(limited(t), "g") // creates the topic
 				require.NoError(t, errors.Join(err, offsets.Error()))
 				topics, err := kadm.NewClient(c).ListTopicsWithInternal(limited(t), "__consumer_offsets")
@@ -115,7 +115,7 @@ func TestDevKeepsADirectory(t *testing.T) {
 				require.Eventually(t, func() bool {
 					pids, err := load.ProcessesNaming(dir)
 					return err == nil && len(pids) == 0
-				}, patience, 20*time.Millisecond)
+				}, maxWait, 20*time.Millisecond)
 			}
 		})
 	}
@@ -157,7 +157,7 @@ func TestDevChaosIsRecoverable(t *testing.T) {
 		want = append(want, fmt.Sprint(len(want)))
 		mustSend(t, c, want[len(want)-1])
 	}
-	require.Equal(t, want, poll(t, c, len(want)))
+	requireLog(t, c, "t", want)
 	c.Close()
 	require.Zero(t, d.stop(syscall.SIGTERM))
 	for _, line := range []string{"chaos with seed 2", "Produce from client", "healed: "} {

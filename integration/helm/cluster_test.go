@@ -126,7 +126,7 @@ func (c *cluster) inSyncExcept(pod string) error {
 // cordwood runs the command line outside the pods.
 func (c *cluster) cordwood(args ...string) []byte {
 	c.t.Helper()
-	cmd := exec.Command(*binary, slices.Concat([]string{"-b", c.seeds()[0], "--timeout", patience.String()}, c.cliFlags, args)...)
+	cmd := exec.Command(*binary, slices.Concat([]string{"-b", c.seeds()[0], "--timeout", maxWait.String()}, c.cliFlags, args)...)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	require.NoError(c.t, err, "cordwood %v: %s", args, out)
@@ -148,13 +148,13 @@ func (c *cluster) underLoad(step string, f func()) {
 	for _, topic := range topics {
 		w, err := workload.StartWriter(workload.WriterOptions{
 			Seeds: c.seeds(), Topic: topic, Tag: fmt.Sprint("w", len(c.acked[topic])), File: filepath.Join(t.TempDir(), "acked"),
-			Rate: 100, Size: 1000, Client: append(c.security.Options(), kgo.RecordDeliveryTimeout(patience)),
+			Rate: 100, Size: 1000, Client: append(c.security.Options(), kgo.RecordDeliveryTimeout(maxWait)),
 		})
 		require.NoError(t, err)
 		writers[topic], c.acked[topic] = w, append(c.acked[topic], w.File)
 	}
 	awaitAcks := func() {
-		ctx, cancel := context.WithTimeout(t.Context(), patience)
+		ctx, cancel := context.WithTimeout(t.Context(), maxWait)
 		defer cancel()
 		for _, w := range writers {
 			require.NoError(t, w.WaitAcked(ctx, 100), step)
@@ -164,7 +164,7 @@ func (c *cluster) underLoad(step string, f func()) {
 	f()
 	awaitAcks()
 	for _, w := range writers {
-		require.NoError(t, w.Stop(patience), step)
+		require.NoError(t, w.Stop(maxWait), step)
 		require.Empty(t, w.Errors(), step)
 	}
 	for topic, w := range writers {

@@ -90,7 +90,7 @@ var controlPlane = sync.OnceValues(func() (*apiClient, error) {
 	if err != nil {
 		return nil, err
 	}
-	for deadline := time.Now().Add(patience); ; time.Sleep(500 * time.Millisecond) {
+	for deadline := time.Now().Add(maxWait); ; time.Sleep(500 * time.Millisecond) {
 		if err = c.do(http.MethodGet, "/readyz", nil, nil); err == nil {
 			break
 		}

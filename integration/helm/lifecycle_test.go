@@ -42,7 +42,7 @@ func TestSecuredClusterSurvivesRestarts(t *testing.T) {
 	c.locked(func() { require.Empty(t, c.exits, "no container has exited by itself") })
 	// The command that the chart's notes suggest.
 	health, err := c.sandbox(podName(0)).command("health", "--ca", "/secrets/client-tls/ca.crt", "--user", c.security.User,
-		"--exit-when-healthy", "--timeout", patience.String())
+		"--exit-when-healthy", "--timeout", maxWait.String())
 	require.NoError(t, err)
 	health.Env = append(health.Env, "CORDWOOD_PASSWORD="+c.security.Password)
 	out, err := health.CombinedOutput()

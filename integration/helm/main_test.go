@@ -22,8 +22,8 @@ const (
 	secureValues = "../../configs/helm/secure.yaml"
 	// workDirVariable names the directory for all files. It is set only inside the namespaces.
 	workDirVariable = "HELM_TEST_DIR"
-	// patience bounds every wait.
-	patience = 5 * time.Minute
+	// maxWait bounds every wait.
+	maxWait = 5 * time.Minute
 )
 
 var (
@@ -117,12 +117,12 @@ func valuesFlag(t *testing.T, values string) string {
 // eventually waits until f returns nil.
 func eventually(t *testing.T, what string, f func() error) {
 	t.Helper()
-	for deadline := time.Now().Add(patience); ; time.Sleep(200 * time.Millisecond) {
+	for deadline := time.Now().Add(maxWait); ; time.Sleep(200 * time.Millisecond) {
 		err := f()
 		if err == nil {
 			return
 		}
-		require.False(t, time.Now().After(deadline), "not within %s: %s: %v", patience, what, err)
+		require.False(t, time.Now().After(deadline), "not within %s: %s: %v", maxWait, what, err)
 	}
 }
 

@@ -94,9 +94,13 @@ func TestConsumersReadFromTheirRack(t *testing.T) {
 	servedByFollower()
 
 	r, before := consumers[0], followerBytes(t, near)
+	want := make([]string, r.next)
+	for i := range want {
+		want[i] = strconv.Itoa(i)
+	}
 	eventually(t, time.Minute, "the follower serves the command line", func() bool {
 		out := cordwood(t, c, []int{0}, "consume", r.topic, "--rack", rackOf(near.ID), "-e")
-		require.Len(t, strings.Fields(out), r.next)
+		require.Equal(t, want, strings.Fields(out))
 		return followerBytes(t, near) > before
 	})
 
