@@ -459,6 +459,27 @@ func TestReadsSnapshotWithUsersRulesAndQuotas(t *testing.T) {
 }
 
 // The golden file never changes: every later version must read it.
+func TestReadsSnapshotWithImportedTopics(t *testing.T) {
+	f := New(Options{})
+	create := &metadata.CreateTopics{}
+	for n, name := range []string{"importing", "promoted"} {
+		create.Topics = append(create.Topics, metadata.NewTopic{ID: topic(n), Name: name, Assignment: [][]int32{{1}},
+			Rule: metadata.RuleQuorum, Import: &metadata.Import{Owner: "owner", PauseCompaction: true}})
+	}
+	for i, cmd := range []metadata.Command{
+		&metadata.SetCluster{ClusterID: "cluster", Level: metadata.ImportLevel}, register(1, metadata.ImportLevel),
+		&metadata.UnfenceBroker{Broker: metadata.BrokerEpoch{ID: 1, Epoch: 12}}, create,
+		&metadata.PromoteImports{Topics: []metadata.ImportRef{{Topic: topic(1), Epoch: 1}}, Time: 1000},
+	} {
+		r := f.Apply(entry(t, uint64(11+i), cmd)).(metadata.Result)
+		require.NoError(t, errors.Join(append(r.Items, r.Err)...))
+	}
+	image := goldenSnapshot(t, "testdata/snapshot-1-level-11", f).Image()
+	require.True(t, image.Topic("importing").Importing())
+	require.EqualValues(t, 1, image.Topic("promoted").Partitions[0].PromotionEpoch)
+}
+
+// The golden file never changes: every later version must read it.
 func TestReadsSnapshotWithBannedDirectories(t *testing.T) {
 	bans := []metadata.DirectoryBan{{DirectoryID: "b", Voter: true}, {DirectoryID: "a"}}
 	f := New(Options{})

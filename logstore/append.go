@@ -275,7 +275,7 @@ func (l *Log) write(b []byte) error {
 // publishBatch applies a written batch to the indexes and producer state, and makes it visible to readers. The caller holds mu.
 func (l *Log) publishBatch(h *record.Header, b []byte) error {
 	v := l.view.Load()
-	newDeadline := v.size == 0 || h.HasProducer() && len(l.producers.byID) == 0
+	newDeadline := v.size == 0 || h.HasProducer() && len(l.producers.byID) == 0 && !l.imported(h.LeaderEpoch)
 	if v.size == 0 {
 		l.firstTS, l.firstAppendAt = h.MaxTimestamp, l.dir.now()
 	}
@@ -298,6 +298,7 @@ func (l *Log) publishBatch(h *record.Header, b []byte) error {
 		if txn, aborted = l.producers.apply(h, m, l.dir.wall().UnixMilli()); aborted {
 			l.aborted = append(l.aborted, txn)
 		}
+		l.producers.forgetImported(h, m, l.config.Load().ImportedBelow)
 		if l.producers.changes != before {
 			txns = l.transactions()
 		}

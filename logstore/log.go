@@ -33,6 +33,8 @@ type LogConfig struct {
 	Disk bool
 	// Internal marks a log of an internal topic, which may use part of the space below DirOptions.DiskStop.
 	Internal bool
+	// ImportedBelow is the leader epoch below which batches were copied from another cluster; 0 if none was. See import.go.
+	ImportedBelow int32
 }
 
 // DefaultLogConfig returns Kafka's defaults.

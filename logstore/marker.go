@@ -20,7 +20,7 @@ func (l *Log) AppendMarker(epoch int32) (AppendInfo, error) {
 //
 // Errors: those of AppendMarker, record.ErrProducerEpoch and ErrCoordinatorEpoch.
 func (l *Log) AppendTxnMarker(m record.EndMarker, epoch int32, epochBumped bool, sequence int64) (AppendInfo, error) {
-	if m.ProducerID < 0 || m.ProducerEpoch < 0 {
+	if m.ProducerID < 0 || m.ProducerEpoch < 0 || m.CoordinatorEpoch == promotionMarker {
 		return AppendInfo{}, fmt.Errorf("%w: marker of producer %d epoch %d", record.ErrInvalidRecord, m.ProducerID, m.ProducerEpoch)
 	}
 	l.mu.Lock()

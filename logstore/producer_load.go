@@ -44,7 +44,8 @@ func (l *Log) loadProducers(segs []*segment, size, end int64, rebuild int) error
 // hold the last stable offset. The log is not open yet.
 func (l *Log) recoverUncommittedMarkers() error {
 	v, hw := l.view.Load(), l.hw.Load()
-	if hw >= l.txnUnknownBelow.Load() || !l.producers.sawMarker() {
+	mayHaveMarkers := l.producers.sawMarker() || l.config.Load().ImportedBelow > 0 // imported markers leave no producer state
+	if hw >= l.txnUnknownBelow.Load() || !mayHaveMarkers {
 		return nil
 	}
 	older, from, err := l.newestSnapshot(v.segs[0].base, hw)
@@ -91,7 +92,7 @@ func (l *Log) replaySegments(state *producers, segs []*segment, size, from, end 
 		if err != nil {
 			return nil, err
 		}
-		aborted[i], err = state.replay(file, n, from, now)
+		aborted[i], err = state.replay(file, n, from, now, l.config.Load().ImportedBelow)
 		_ = file.Close() // read-only
 		if err != nil {
 			return nil, fmt.Errorf("replay segment %s: %w", s.file, err)
@@ -102,7 +103,7 @@ func (l *Log) replaySegments(state *producers, segs []*segment, size, from, end 
 
 // replay applies a segment's batches, starting at offset from, to the producer state. Their append times are unknown, so producer
 // expiry counts from now.
-func (s *producers) replay(file vfs.File, size, from, now int64) (aborted []AbortedTxn, err error) {
+func (s *producers) replay(file vfs.File, size, from, now int64, importedBelow int32) (aborted []AbortedTxn, err error) {
 	w := newWalker(file, 0, size)
 	defer w.close()
 	for {
@@ -123,6 +124,7 @@ func (s *producers) replay(file vfs.File, size, from, now int64) (aborted []Abor
 		if t, ok := s.apply(&h, m, now); ok {
 			aborted = append(aborted, t)
 		}
+		s.forgetImported(&h, m, importedBelow)
 	}
 }
 

@@ -108,7 +108,7 @@ func (s *producers) checkMarker(h *record.Header, b []byte) error {
 		return nil
 	case h.ProducerEpoch < p.epoch:
 		return fmt.Errorf("%w: marker of producer %d epoch %d, known %d", record.ErrProducerEpoch, h.ProducerID, h.ProducerEpoch, p.epoch)
-	case m.coordinatorEpoch < p.coordinatorEpoch:
+	case m.coordinatorEpoch < p.coordinatorEpoch && m.coordinatorEpoch != promotionMarker:
 		return fmt.Errorf("%w: marker of coordinator epoch %d, known %d", record.ErrCoordinatorEpoch, m.coordinatorEpoch, p.coordinatorEpoch)
 	}
 	return nil

@@ -80,7 +80,7 @@ func (m *groupMachine) now() group.Moment {
 func (m *groupMachine) Classify(req *group.RequestContext) shard.Class {
 	switch r := req.Request.(type) {
 	case *kmsg.OffsetCommitRequest:
-		return shard.Class{Batchable: true}
+		return shard.Class{Batchable: req.ImportEpoch == metadata.NoImport} // an importer's commit must see all earlier ones
 	case *kmsg.OffsetFetchRequest: // a stale offset repeats records, and a missing one may skip some
 		return shard.Class{NeedsLease: true}
 	case *kmsg.DeleteGroupsRequest, *kmsg.OffsetDeleteRequest: // finding nothing to delete is a read

@@ -84,6 +84,7 @@ func (p *Partition) Append(b *appendRequest, now time.Time) (paused <-chan struc
 		if isProducerStateError(err) {
 			b.ack.result().LogStart = p.log.StartOffset()
 		}
+		p.explainImport(b, err)
 		return nil
 	}
 	if raised {
@@ -102,6 +103,9 @@ func (p *Partition) admit(b *appendRequest, acks int16, now time.Time) (l *parti
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l, err := p.leads(b.epoch)
+	if err == nil {
+		err = p.rec.CheckWriter(b.importEpoch())
+	}
 	if err == nil {
 		err = p.mayAppend(acks, b.ack.internal != nil, now)
 	}

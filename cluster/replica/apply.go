@@ -147,7 +147,7 @@ func (m *Manager) reconfigure(id record.TopicID, image *metadata.Image) {
 	cfg, minAcks, throttled := m.topicConfig(t), topicMinAcks(t), m.throttled(t)
 	for _, rec := range t.Partitions {
 		if p := m.find(rec.ID); p != nil {
-			cfg.Disk = fromDisk(rec)
+			cfg.Disk, cfg.ImportedBelow = fromDisk(rec), rec.ImportedBelow()
 			p.log.SetConfig(cfg)
 			p.minAcks.Store(minAcks)
 			p.throttle(throttled)
@@ -242,13 +242,13 @@ func (m *Manager) openReplica(t *metadata.Topic, rec *metadata.Partition) (*Part
 // topicConfig returns the log settings of t, a topic of the current image, with that image's dynamic defaults. A log is only opened
 // after Start has received an image, so retention never runs with a static default that a dynamic one overrides.
 func (m *Manager) topicConfig(t *metadata.Topic) logstore.LogConfig {
-	return m.opt.Config(m.image().DynamicConfigs(m.opt.NodeID).Inherit(t))
+	return pauseCleanup(t, m.opt.Config(m.image().DynamicConfigs(m.opt.NodeID).Inherit(t)))
 }
 
 // config returns the log settings of a partition of t.
 func (m *Manager) config(t *metadata.Topic, rec *metadata.Partition) logstore.LogConfig {
 	c := m.topicConfig(t)
-	c.Disk = fromDisk(rec)
+	c.Disk, c.ImportedBelow = fromDisk(rec), rec.ImportedBelow()
 	return c
 }
 

@@ -13,12 +13,16 @@ import (
 // DeleteRecords raises the log start to offset (-1: to the high watermark). It returns when all live replicas have
 // raised theirs, or with ErrTimedOut when ctx ends; the leader's log start stays raised then.
 func (m *Manager) DeleteRecords(ctx context.Context, id record.PartitionID, offset int64) (logStart int64, err error) {
+	return m.deleteRecords(ctx, id, offset, metadata.NoImport)
+}
+
+func (m *Manager) deleteRecords(ctx context.Context, id record.PartitionID, offset int64, importEpoch int32) (logStart int64, err error) {
 	p := m.find(id)
 	if p == nil {
 		_, _, err = m.notHosted(id)
 		return -1, err
 	}
-	target, err := p.raiseStart(offset)
+	target, err := p.raiseStart(offset, importEpoch)
 	if err != nil {
 		return -1, err
 	}
@@ -42,20 +46,20 @@ func (m *Manager) DeleteRecords(ctx context.Context, id record.PartitionID, offs
 }
 
 // raiseStart raises the leader's own log start and returns the resolved target offset.
-func (p *Partition) raiseStart(offset int64) (target int64, err error) {
+func (p *Partition) raiseStart(offset int64, importEpoch int32) (target int64, err error) {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
 	p.mu.Lock()
 	leader, err := p.leads(-1)
 	var hw int64
 	if err == nil {
-		hw = leader.HighWatermark()
+		hw, err = leader.HighWatermark(), p.rec.CheckWriter(importEpoch)
 	}
 	p.mu.Unlock()
 	switch {
 	case err != nil:
 		return 0, err
-	case !p.log.Config().CleanupDelete:
+	case !p.log.Config().CleanupDelete && importEpoch == metadata.NoImport:
 		return 0, partition.ErrPolicy
 	case offset == -1:
 		offset = hw

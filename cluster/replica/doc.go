@@ -15,6 +15,11 @@
 // A transaction whose marker may be lost is orphaned (txn_open.go): its producer's batches and markers are rejected until the broker's
 // resolver has ended it.
 //
+// # Imports
+//
+// An imported partition is read-only until it is promoted: admit lets only its current importer append (import.go). Promotion starts a
+// leader epoch, and every leader from then on aborts the imported transactions that are still open before it serves (beginEpoch).
+//
 // # The path of a fetch
 //
 // A consumer's fetch (fetch.go) reads when its connection is ready to respond, and waits on its partitions. A follower's fetch

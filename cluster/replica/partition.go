@@ -248,16 +248,20 @@ func (p *Partition) updateInEpoch(old, rec *metadata.Partition, role partition.R
 	return nil
 }
 
-// beginEpoch begins rec's epoch in the log, with an epoch marker if one is needed. The caller holds writeMu.
+// beginEpoch begins rec's epoch in the log, with the markers that it needs. The caller holds writeMu.
 func (p *Partition) beginEpoch(rec *metadata.Partition) error {
 	if err := p.log.BecomeLeader(rec.LeaderEpoch); err != nil {
 		return err
 	}
-	if !partition.NeedsMarker(rec, p.log) {
-		return nil
+	if partition.NeedsMarker(rec, p.log) {
+		if _, err := p.log.AppendMarker(rec.LeaderEpoch); err != nil {
+			return err
+		}
 	}
-	_, err := p.log.AppendMarker(rec.LeaderEpoch)
-	return err
+	if rec.PromotionEpoch > 0 { // in every epoch, because an election may lose the markers of the previous one
+		return p.log.AbortImported(rec.LeaderEpoch)
+	}
+	return nil
 }
 
 // appendEpochMarker appends the epoch marker that a change of commit rule needs within a leader epoch.

@@ -137,7 +137,12 @@ func (p *Partition) Stuck() (quarantined string, failed error) { return p.quaran
 
 // RaiseStart raises the log start as DeleteRecords does, if this replica leads.
 func (p *Partition) RaiseStart(to int64) error {
-	_, err := p.raiseStart(to)
+	return p.RaiseImportedStart(to, metadata.NoImport)
+}
+
+// RaiseImportedStart raises the log start as DeleteImported does, if this replica leads.
+func (p *Partition) RaiseImportedStart(to int64, importEpoch int32) error {
+	_, err := p.raiseStart(to, importEpoch)
 	return err
 }
 

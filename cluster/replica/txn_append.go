@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 
+	"cordwood/fsm/metadata"
 	"cordwood/fsm/partition"
 	"cordwood/logstore"
 	"cordwood/logstore/record"
@@ -46,6 +47,9 @@ func (m *Manager) GuardTxn(id record.PartitionID, producerID int64, epoch int16,
 	if p.isolated() {
 		return partition.TxnGuard{}, partition.ErrNotLeader
 	}
+	if p.rec.Importing() {
+		return partition.TxnGuard{}, metadata.ErrReadOnly
+	}
 	if p.orphaned(t) {
 		return partition.TxnGuard{}, partition.ErrTxnUnresolved
 	}
@@ -87,6 +91,9 @@ func (m *Manager) AppendTxnMarker(
 
 // write applies the transaction checks that b needs and writes it to the log. The caller holds writeMu.
 func (p *Partition) write(b *appendRequest, epoch int32) (info logstore.AppendInfo, err error) {
+	if b.Import != nil {
+		return p.writeImport(b, epoch)
+	}
 	if m := b.marker; m != nil {
 		if b.redundant, err = p.checkMarker(m, epoch); err != nil {
 			return info, err

@@ -47,6 +47,9 @@ func (m *Manager) orphansFound() { m.orphans.Wake() }
 func (p *Partition) openTxns() ([]partition.OpenTxn, error) {
 	p.mu.Lock()
 	l, err := p.leads(record.NoEpoch)
+	if err == nil && p.rec.Importing() { // they belong to the source's coordinator
+		err = metadata.ErrReadOnly
+	}
 	p.mu.Unlock()
 	if err != nil {
 		return nil, err

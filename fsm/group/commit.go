@@ -17,11 +17,11 @@ func (s *Shard) commit(q *RequestContext, req *kmsg.OffsetCommitRequest) {
 		s.respond(q.Ticket, Refuse(req, err))
 		return
 	}
-	s.respond(q.Ticket, s.storeOffsets(req))
+	s.respond(q.Ticket, s.storeOffsets(req, q.ImportEpoch))
 }
 
 // storeOffsets writes the offsets of a validated commit.
-func (s *Shard) storeOffsets(req *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitResponse {
+func (s *Shard) storeOffsets(req *kmsg.OffsetCommitRequest, importEpoch int32) *kmsg.OffsetCommitResponse {
 	resp := req.ResponseKind().(*kmsg.OffsetCommitResponse)
 	for _, t := range req.Topics {
 		result := kmsg.OffsetCommitResponseTopic{Topic: t.Topic, TopicID: t.TopicID}
@@ -40,8 +40,11 @@ func (s *Shard) storeOffsets(req *kmsg.OffsetCommitRequest) *kmsg.OffsetCommitRe
 			if p.Metadata != nil {
 				c.metadata = strings.Clone(*p.Metadata)
 			}
+			c.markImported(importEpoch)
 			if len(c.metadata) > s.opt.MaxMetadata {
 				one.ErrorCode = kerr.OffsetMetadataTooLarge.Code
+			} else if err := s.checkImported(req.Group, t.Topic, c); err != nil {
+				one.ErrorCode = err.Code
 			} else {
 				s.store(req.Group, t.Topic, c)
 			}

@@ -83,7 +83,7 @@ func (s *Shard) expiry(g *Group, c *committed) int64 {
 	case c.expires != noExpiry:
 		return c.expires
 	case g.kind() != "" && g.isEmpty():
-		return max(c.at, g.since) + s.opt.Retention.Milliseconds()
+		return max(s.retainedSince(c), g.since) + s.opt.Retention.Milliseconds()
 	}
-	return c.at + s.opt.Retention.Milliseconds()
+	return s.retainedSince(c) + s.opt.Retention.Milliseconds()
 }

@@ -17,8 +17,10 @@ type committed struct {
 	at        int64 // when it was committed, Unix milliseconds
 	moved     int64 // when the offset last changed; some clients keep committing the same one
 	expires   int64 // client-requested expiry in Unix milliseconds; noExpiry: the group's retention applies
-	metadata  string
-	topic     record.TopicID // zero if unknown; see resolveTopicIDs
+	// importEpoch is that of the importer that committed it; metadata.NoImport for a client.
+	importEpoch int32
+	metadata    string
+	topic       record.TopicID // zero if unknown; see resolveTopicIDs
 }
 
 const noExpiry int64 = -1

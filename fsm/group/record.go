@@ -88,7 +88,7 @@ func (s *Shard) Replay(key, value []byte) error {
 func readOffset(partition int32, v *kmsg.OffsetCommitValue) committed {
 	c := committed{
 		partition: partition, epoch: v.LeaderEpoch, offset: v.Offset, at: v.CommitTimestamp, expires: noExpiry,
-		metadata: strings.Clone(v.Metadata), topic: v.TopicID,
+		metadata: strings.Clone(v.Metadata), topic: v.TopicID, importEpoch: readImportEpoch(v),
 	}
 	if v.Version < 3 {
 		c.epoch = record.NoEpoch
@@ -259,6 +259,7 @@ func (s *Shard) store(group, topic string, c *committed) {
 		v.Version, v.ExpireTimestamp = expiringValue, c.expires
 		c.epoch = record.NoEpoch // not in that version; nor is the topic id, which Loaded restores
 	}
+	writeImportEpoch(&v, c.importEpoch)
 	value := v.AppendTo(make([]byte, 0, offsetValueBytes+len(c.metadata)))
 	s.out.Records = append(s.out.Records, Record{
 		Key: keyOfOffset(group, topic, c.partition), Value: value, group: group, topic: topic, partition: c.partition, offset: c,

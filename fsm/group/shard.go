@@ -54,6 +54,8 @@ type RequestContext struct {
 	Host     string // of the client, as DescribeGroups shows it
 	NewID    string // random suffix for a new member id
 	Viewer   Viewer // authorizes regex subscriptions
+	// ImportEpoch is set on an importer's OffsetCommit. All earlier records must have been applied.
+	ImportEpoch int32
 }
 
 // Viewer is the principal whose Describe ACLs filter the matches of a regex subscription. The zero value is unrestricted.

@@ -4,6 +4,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/fsm/metadata"
 	"cordwood/logstore/record"
 )
 
@@ -16,7 +17,7 @@ func (s *Shard) txnCommit(q *RequestContext, req *kmsg.TxnOffsetCommitRequest) {
 		return
 	}
 	first := len(s.out.Records)
-	resp := s.storeOffsets(plain)
+	resp := s.storeOffsets(plain, metadata.NoImport)
 	for i := first; i < len(s.out.Records); i++ {
 		s.out.Records[i].transactional, s.out.Records[i].producer = true, req.ProducerID
 	}

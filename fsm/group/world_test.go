@@ -27,6 +27,7 @@ type world struct {
 	client    string // client id of all requests
 	host      string // that they come from
 	viewer    Viewer // for whom their patterns select topics
+	importer  int32  // their import epoch
 
 	cluster *metadata.State // one node, and the topics that exist
 	index   uint64
@@ -107,6 +108,7 @@ func (w *world) settle() {
 func (w *world) send(req kmsg.Request) Ticket {
 	w.last++
 	q := &RequestContext{Ticket: w.last, Request: req, ClientID: w.client, Host: w.host, Viewer: w.viewer, NewID: fmt.Sprint(w.last)}
+	q.ImportEpoch = w.importer
 	batchable := w.shard.Idle(q)
 	switch req.(type) {
 	case *kmsg.OffsetCommitRequest, *kmsg.HeartbeatRequest:

@@ -85,6 +85,10 @@ func (s *State) dispatch(index uint64, cmd Command) Result {
 		return Result{Err: s.alterOperation(c)}
 	case *SetContinuousBalancing:
 		return Result{Err: s.setContinuousBalancing(c)}
+	case *ClaimImports:
+		return Result{Err: s.claimImports(c)}
+	case *PromoteImports:
+		return Result{Err: s.promoteImports(c)}
 	case *FinishChange:
 		return Result{Items: each(c.Items, s.finishChange)}
 	}

@@ -31,9 +31,9 @@ var commandKinds = map[Kind]struct {
 	KindFenceBrokers:       {1, MinLevel, func() Command { return new(FenceBrokers) }},
 	KindUnfenceBroker:      {1, MinLevel, func() Command { return new(UnfenceBroker) }},
 	KindUnregisterBroker:   {1, MinLevel, func() Command { return new(UnregisterBroker) }},
-	KindCreateTopics:       {2, MinLevel, func() Command { return new(CreateTopics) }},
+	KindCreateTopics:       {3, MinLevel, func() Command { return new(CreateTopics) }},
 	KindDeleteTopics:       {1, MinLevel, func() Command { return new(DeleteTopics) }},
-	KindCreatePartitions:   {1, MinLevel, func() Command { return new(CreatePartitions) }},
+	KindCreatePartitions:   {2, MinLevel, func() Command { return new(CreatePartitions) }},
 	KindAlterTopicConfigs:  {2, MinLevel, func() Command { return new(AlterTopicConfigs) }},
 	KindAlterPartitions:    {1, MinLevel, func() Command { return new(AlterPartitions) }},
 	KindElect:              {1, MinLevel, func() Command { return new(Elect) }},
@@ -60,6 +60,9 @@ var commandKinds = map[Kind]struct {
 	KindAdvanceOperation:       {1, OperationsLevel, func() Command { return new(AdvanceOperation) }},
 	KindAlterOperation:         {1, OperationsLevel, func() Command { return new(AlterOperation) }},
 	KindSetContinuousBalancing: {1, OperationsLevel, func() Command { return new(SetContinuousBalancing) }},
+
+	KindClaimImports:   {1, ImportLevel, func() Command { return new(ClaimImports) }},
+	KindPromoteImports: {1, ImportLevel, func() Command { return new(PromoteImports) }},
 }
 
 // EncodeCommand writes a command for the raft log.
@@ -82,8 +85,12 @@ func EncodeCommand(cmd Command) ([]byte, error) {
 // as too new.
 func writtenVersion(cmd Command) uint16 {
 	switch cmd.Kind() {
-	case KindCreateTopics, KindAlterTopicConfigs:
-		if NeedsLevel(cmd) >= QuorumLevel {
+	case KindCreateTopics, KindAlterTopicConfigs, KindCreatePartitions:
+		level := NeedsLevel(cmd)
+		if cmd.Kind() == KindCreateTopics && level >= ImportLevel {
+			return 3
+		}
+		if level >= QuorumLevel {
 			return 2
 		}
 	case KindAlterBrokerConfigs:

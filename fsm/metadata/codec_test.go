@@ -94,6 +94,10 @@ func drawCommand(t *rapid.T, kind Kind) Command {
 		return drawn[AlterOperation](t)
 	case KindSetContinuousBalancing:
 		return drawn[SetContinuousBalancing](t)
+	case KindClaimImports:
+		return drawn[ClaimImports](t)
+	case KindPromoteImports:
+		return drawn[PromoteImports](t)
 	}
 	t.Fatalf("kind %d has no generator", kind)
 	return nil
@@ -188,6 +192,8 @@ func samples(level int32) []Command {
 				{Broker: NoNode, Remove: []string{SettingMinISR}, StaticMinISR: 2},
 			}, Request: RequestID{0xab}},
 		}, operationSamples()...)
+	case ImportLevel:
+		return importSamples()
 	case MembershipLevel:
 		return []Command{&BanDirectories{Bans: []DirectoryBan{{DirectoryID: "d", Voter: true}, {DirectoryID: "e"}}}}
 	}

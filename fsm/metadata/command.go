@@ -59,6 +59,10 @@ const (
 	KindAdvanceOperation       Kind = 31
 	KindAlterOperation         Kind = 32
 	KindSetContinuousBalancing Kind = 33
+
+	// Since metadata level 11.
+	KindClaimImports   Kind = 34
+	KindPromoteImports Kind = 35
 )
 
 // RequestID makes a client's request idempotent: a retry gets the cached result. The cache is bounded. The zero value disables it.
@@ -135,6 +139,8 @@ type NewTopic struct {
 	MinISR     int32             `json:"minISR"`
 	// Forced allows the quorum rule with two replicas. Since metadata level 2.
 	Forced bool `json:"forced,omitempty"`
+	// Import makes the topic read-only until it is promoted. Only Owner and PauseCompaction are used. Since metadata level 11.
+	Import *Import `json:"import,omitempty"`
 }
 
 // CreateTopics creates topics; each succeeds or fails independently.
@@ -154,6 +160,8 @@ type MorePartitions struct {
 	Topic      record.TopicID `json:"topic"`
 	First      int32          `json:"first"` // number of partitions before: compare-and-set
 	Assignment [][]int32      `json:"assignment"`
+	// ImportEpoch is required while the topic is read-only. Since metadata level 11.
+	ImportEpoch int32 `json:"importEpoch,omitempty"`
 }
 
 // CreatePartitions adds partitions; each topic succeeds or fails independently.

@@ -38,6 +38,13 @@ var (
 	ErrOutcomeUnknown      = errors.New("the command may or may not have been applied") // REQUEST_TIMED_OUT 7
 )
 
+// Errors that reject a write because of an import.
+var (
+	ErrReadOnly           = errors.New("the topic is read-only until its import is promoted") // POLICY_VIOLATION 44
+	ErrImportFenced       = errors.New("the importer is fenced")                              // PRODUCER_FENCED 90
+	ErrUnknownImportEpoch = errors.New("import epoch of the request is newer")                // UNKNOWN_LEADER_EPOCH 75
+)
+
 // ErrNewerVersion means that a command or a snapshot holds something that this binary does not know. The node must stop:
 // otherwise its metadata would differ from that of the other nodes.
 var ErrNewerVersion = errors.New("it was written by a newer version of Cordwood than this binary")

@@ -34,6 +34,9 @@ const TransactionsLevel int32 = 9
 // OperationsLevel adds balancing, decommissioning, and dynamic broker configs other than the replication throttles.
 const OperationsLevel int32 = 10
 
+// ImportLevel adds imported topics, which keep the offsets of another log.
+const ImportLevel int32 = 11
+
 // NeedsLevel is the lowest finalised metadata level at which a command may be proposed: a node of a lower one could not apply it.
 func NeedsLevel(cmd Command) int32 {
 	need := MinLevel
@@ -51,6 +54,10 @@ func NeedsLevel(cmd Command) int32 {
 		for i := range c.Brokers {
 			need = max(need, c.Brokers[i].NeedsLevel())
 		}
+	case *CreatePartitions:
+		if slices.ContainsFunc(c.Topics, func(m MorePartitions) bool { return m.ImportEpoch != NoImport }) {
+			need = ImportLevel
+		}
 	default:
 		need = max(need, commandKinds[cmd.Kind()].level)
 	}
@@ -59,6 +66,9 @@ func NeedsLevel(cmd Command) int32 {
 
 // NeedsLevel is the lowest metadata level at which such a topic may be created.
 func (n *NewTopic) NeedsLevel() int32 {
+	if n.Import != nil {
+		return ImportLevel
+	}
 	if throttles(n.Configs) {
 		return ThrottleLevel
 	}

@@ -38,6 +38,7 @@ var reasons = []struct {
 	{18, ErrHoldsReplicas}, {19, ErrNotEligible}, {20, ErrElectionNotNeeded}, {21, ErrLevel},
 	{22, ErrNoReassignment}, {23, ErrChangeUnderWay}, {24, ErrUnknownUser}, {25, ErrInvalidUser}, {26, ErrLastSuper},
 	{27, ErrOperationRunning}, {28, ErrNoOperation}, {29, ErrInfeasible},
+	{30, ErrReadOnly}, {31, ErrImportFenced}, {32, ErrUnknownImportEpoch},
 }
 
 // storedError is a Refusal in a snapshot; number 0 is success.

@@ -111,6 +111,10 @@ func requestID(cmd Command) RequestID {
 		return c.Request
 	case *SetLevel:
 		return c.Request
+	case *ClaimImports:
+		return c.Request
+	case *PromoteImports:
+		return c.Request
 	case *Reassign:
 		return c.Request
 	case *BeginOperation:

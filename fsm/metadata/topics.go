@@ -38,6 +38,11 @@ func (s *State) createTopic(n NewTopic) error {
 		return err
 	}
 	t := &Topic{ID: n.ID, Name: n.Name, Configs: maps.Clone(n.Configs)}
+	if n.Import != nil {
+		if err := beginImport(t, &template, *n.Import); err != nil {
+			return err
+		}
+	}
 	for i, replicas := range n.Assignment {
 		t.Partitions = append(t.Partitions, s.newPartition(record.PartitionID{Topic: n.ID, Partition: int32(i)}, replicas, &template))
 	}
@@ -194,6 +199,9 @@ func (s *State) createPartitions(m MorePartitions) error {
 	if t == nil {
 		return reject(ErrUnknownTopicID, "topic id %s", m.Topic)
 	}
+	if err := t.Partitions[0].CheckWriter(m.ImportEpoch); err != nil {
+		return err
+	}
 	have := len(t.Partitions)
 	if int(m.First) != have {
 		return reject(ErrInvalidPartitions, "%s has %d partitions, not %d as the request was made for", t.Name, have, m.First)
@@ -208,6 +216,7 @@ func (s *State) createPartitions(m MorePartitions) error {
 	first := t.Partitions[0]
 	// New partitions start with the target of any change in progress.
 	template := Partition{Rule: first.Rule.Target(), Durability: first.Durability.Target(), Recovery: first.Recovery, MinISR: first.MinISR}
+	template.ImportEpoch = m.ImportEpoch
 	t = s.mutableTopic(m.Topic)
 	for i, replicas := range m.Assignment {
 		p := s.newPartition(record.PartitionID{Topic: m.Topic, Partition: int32(have + i)}, replicas, &template)

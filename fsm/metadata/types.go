@@ -11,7 +11,7 @@ const NoNode int32 = -1
 // finalised one. No command above the finalised metadata level is proposed.
 const (
 	MinLevel    int32 = 1
-	LatestLevel int32 = OperationsLevel
+	LatestLevel int32 = ImportLevel
 )
 
 // CommitRule decides when a record is committed and which replica may be elected (docs: the table of commit.rule).
@@ -144,6 +144,11 @@ type Partition struct {
 	// Excluded are the nodes that automatic growth must not add to this partition of an internal topic, from MembershipLevel on.
 	// The value is the node's directory id, so that a replacement with the same node id is not excluded.
 	Excluded map[int32]string `json:"excluded,omitempty"`
+
+	// ImportEpoch identifies the latest importer, and is NoImport if the partition never had one. From ImportLevel on.
+	ImportEpoch int32 `json:"importEpoch,omitempty"`
+	// PromotionEpoch is the first leader epoch in which an imported partition was writable; 0 before that.
+	PromotionEpoch int32 `json:"promotionEpoch,omitempty"`
 }
 
 // Member returns one member, nil if the node is none.
@@ -165,4 +170,5 @@ type Topic struct {
 	Name       string            `json:"name"`
 	Configs    map[string]string `json:"configs,omitempty"` // set on the topic; defaults are not stored
 	Partitions []*Partition      `json:"partitions"`        // index = partition number
+	Import     *Import           `json:"import,omitempty"`  // nil unless an import created it
 }

@@ -21,6 +21,9 @@ var (
 	ErrSessionNotFound         = errors.New("no such fetch session")                                   // FETCH_SESSION_ID_NOT_FOUND 70
 	ErrSessionEpoch            = errors.New("invalid fetch session epoch")                             // INVALID_FETCH_SESSION_EPOCH 71
 
+	// ErrImportOffset rejects an import that expects another log end offset. Nothing was written.
+	ErrImportOffset = errors.New("the log does not end where the import expects") // OFFSET_OUT_OF_RANGE 1
+
 	// ErrRecordsMissing rejects acks=all until an operator has chosen between the diverged logs.
 	ErrRecordsMissing = errors.New("a replica has committed records that the leader lacks") // NOT_ENOUGH_REPLICAS 19
 )

@@ -31,12 +31,20 @@ type ProducePartition struct {
 	FromZero bool
 	// Guard is set on a verified transactional batch, which is acknowledged only once committed, whatever the request's acks.
 	Guard *TxnGuard
+	// Import is set on an importer's write. Records then holds any number of batches, which keep their offsets, and Header is unset.
+	Import *Import
+}
+
+// Import holds the conditions of an importer's write.
+type Import struct {
+	Epoch int32 // the partition's import epoch
+	End   int64 // the log end offset
 }
 
 // ProduceResult is the result for one partition, in the request's order.
 type ProduceResult struct {
 	Err         error // sentinel of record or partition; nil on success
-	BaseOffset  int64 // -1 on error
+	BaseOffset  int64 // -1 on error; the log end offset on ErrImportOffset
 	AppendTime  int64 // the stored log append time; -1 where the topic keeps create time (a duplicate: the old batch's max timestamp)
 	LogStart    int64 // -1 on error, except for producer state errors
 	Leader      int32 // current leader, on ErrNotLeader; -1 unknown

@@ -25,21 +25,23 @@ func handleAddPartitionsToTxn(h *Handlers, _ context.Context, r *transport.Reque
 	if !h.authorize(r, toWrite, onTxn, req.TransactionalID) {
 		return body(txn.ErrorResponse(req, kerr.TransactionalIDAuthorizationFailed))
 	}
-	denied := map[string]bool{}
+	img, denied := h.Metadata.Image(), map[string]*kerr.Error{}
 	for _, t := range req.Topics {
 		if !h.authorize(r, toWrite, onTopic, t.Topic) {
-			denied[t.Topic] = true
+			denied[t.Topic] = kerr.TopicAuthorizationFailed
+		} else if img.Topic(t.Topic).Importing() { // it would reject the marker, so the transaction could never end
+			denied[t.Topic] = kerr.PolicyViolation
 		}
 	}
 	if len(denied) == 0 {
 		return wait(func(ctx context.Context) kmsg.Response { return h.callTxnCoordinator(ctx, req.TransactionalID, req) })
 	}
-	img, resp := h.Metadata.Image(), txn.ErrorResponse(req, kerr.OperationNotAttempted).(*kmsg.AddPartitionsToTxnResponse)
+	resp := txn.ErrorResponse(req, kerr.OperationNotAttempted).(*kmsg.AddPartitionsToTxnResponse)
 	for _, t := range resp.Topics {
 		topic := img.Topic(t.Topic)
 		for i := range t.Partitions {
-			if p := &t.Partitions[i]; denied[t.Topic] {
-				p.ErrorCode = kerr.TopicAuthorizationFailed.Code
+			if p := &t.Partitions[i]; denied[t.Topic] != nil {
+				p.ErrorCode = denied[t.Topic].Code
 			} else if topic == nil || img.Partition(record.PartitionID{Topic: topic.ID, Partition: p.Partition}) == nil {
 				p.ErrorCode = kerr.UnknownTopicOrPartition.Code
 			}

@@ -61,6 +61,9 @@ func handleAlterConfigs(h *Handlers, _ context.Context, r *transport.Request) tr
 // handleIncrementalAlterConfigs sets, deletes, appends to and subtracts from individual configs (KIP-339).
 func handleIncrementalAlterConfigs(h *Handlers, _ context.Context, r *transport.Request) transport.Response {
 	req := r.Body.(*kmsg.IncrementalAlterConfigsRequest)
+	if _, ok := dialect.Field(&req.UnknownTags, dialect.TagImportChange); ok {
+		return h.handleImportChange(r, req)
+	}
 	respond := func(l []alteration) kmsg.Response {
 		resp := req.ResponseKind().(*kmsg.IncrementalAlterConfigsResponse)
 		for _, a := range l {

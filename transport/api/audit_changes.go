@@ -180,6 +180,7 @@ func auditAlterConfigs(a *audit) {
 
 func auditIncrementalAlterConfigs(a *audit) {
 	req := a.req.(*kmsg.IncrementalAlterConfigsRequest)
+	auditImportChange(a, req)
 	codes := map[resource]int16{}
 	for _, r := range responseOf[kmsg.IncrementalAlterConfigsResponse](a).Resources {
 		codes[resource{r.ResourceType, r.ResourceName}] = r.ErrorCode

@@ -65,21 +65,21 @@ func (h *Handlers) leadersReady(ctx context.Context, t *metadata.Topic, first in
 		return true
 	}
 	for node, partitions := range remote {
-		if !h.peerLeads(ctx, node, t.Name, partitions) {
+		if !h.peerLeads(ctx, node, t, partitions) {
 			return false
 		}
 	}
 	return true
 }
 
-func (h *Handlers) peerLeads(ctx context.Context, node int32, topic string, partitions []int32) bool {
+func (h *Handlers) peerLeads(ctx context.Context, node int32, topic *metadata.Topic, partitions []int32) bool {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.SetVersion(7)
 	rt := kmsg.NewListOffsetsRequestTopic()
-	rt.Topic = topic
+	rt.Topic = topic.Name
 	for _, n := range partitions {
 		p := kmsg.NewListOffsetsRequestTopicPartition()
-		p.Partition, p.Timestamp = n, partition.LatestTimestamp
+		p.Partition, p.Timestamp, p.CurrentLeaderEpoch = n, partition.LatestTimestamp, topic.Partitions[n].LeaderEpoch
 		rt.Partitions = append(rt.Partitions, p)
 	}
 	req.Topics = append(req.Topics, rt)
@@ -87,7 +87,7 @@ func (h *Handlers) peerLeads(ctx context.Context, node int32, topic string, part
 	defer cancel()
 	resp, err := h.Peers.Ask(ctx, node, req)
 	if err != nil {
-		h.log.Debug("failed to probe a partition leader", "node", node, "topic", topic, "err", err)
+		h.log.Debug("failed to probe a partition leader", "node", node, "topic", topic.Name, "err", err)
 		return false
 	}
 	offsets, ok := resp.(*kmsg.ListOffsetsResponse)

@@ -130,6 +130,12 @@ func (h *Handlers) planIncrease(r *transport.Request, img *metadata.Image, t req
 	if err := checkNotInternal(t.Topic, "add partitions to"); err != nil {
 		return more, err
 	}
+	if more.ImportEpoch, err = h.importEpoch(r, &r.Body.(*kmsg.CreatePartitionsRequest).UnknownTags); err != nil {
+		return more, err
+	}
+	if err := topic.Partitions[0].CheckWriter(more.ImportEpoch); err != nil {
+		return more, err
+	}
 	present := len(topic.Partitions)
 	if int(t.Count) <= present {
 		return more, fmt.Errorf("%w: topic %q has %d, and %d is not more", metadata.ErrInvalidPartitions, t.Topic, present, t.Count)

@@ -234,6 +234,10 @@ func (h *Handlers) planTopic(r *transport.Request, img *metadata.Image, t reques
 	if !h.authorizeNoAudit(r, toCreate, onCluster, access.ClusterName) && !h.authorize(r, toCreate, onTopic, name) {
 		return n, errTopicAuthorization
 	}
+	var err error
+	if n.Import, err = h.newImport(r, &t.UnknownTags); err != nil {
+		return n, err
+	}
 	if err := metadata.CheckTopicName(name); err != nil {
 		return n, err
 	}

@@ -30,6 +30,7 @@ func (h *Handlers) deleteRecords(ctx context.Context, r *transport.Request, req 
 	img := h.Metadata.Image()
 	resp := req.ResponseKind().(*kmsg.DeleteRecordsResponse)
 	resp.Topics = requestedRecordDeletions(req)
+	importEpoch, importErr := h.importEpoch(r, &req.UnknownTags)
 	var wg sync.WaitGroup
 	slots := make(chan struct{}, maxConcurrentDeletes)
 	for i := range resp.Topics {
@@ -38,15 +39,15 @@ func (h *Handlers) deleteRecords(ctx context.Context, r *transport.Request, req 
 			result := &resp.Topics[i].Partitions[j]
 			offset := result.LowWatermark
 			result.LowWatermark = -1
-			id, err := h.deletablePartition(topic, result.Partition)
-			if err = cmp.Or(topicErr, err); err != nil {
+			id, err := h.deletablePartition(topic, result.Partition, importEpoch)
+			if err = cmp.Or(importErr, topicErr, err); err != nil {
 				result.ErrorCode = code(err)
 				continue
 			}
 			slots <- struct{}{}
 			wg.Go(func() {
 				defer func() { <-slots }()
-				start, err := h.Replicas.DeleteRecords(ctx, id, offset)
+				start, err := h.raiseLogStart(ctx, id, offset, importEpoch)
 				if result.ErrorCode = code(err); err == nil {
 					result.LowWatermark = start
 				}
@@ -55,6 +56,16 @@ func (h *Handlers) deleteRecords(ctx context.Context, r *transport.Request, req 
 	}
 	wg.Wait()
 	return resp
+}
+
+func (h *Handlers) raiseLogStart(ctx context.Context, id record.PartitionID, offset int64, importEpoch int32) (int64, error) {
+	switch {
+	case importEpoch == metadata.NoImport:
+		return h.Replicas.DeleteRecords(ctx, id, offset)
+	case h.ImportLogs == nil:
+		return -1, partition.ErrPolicy
+	}
+	return h.ImportLogs.DeleteImported(ctx, id, offset, importEpoch)
 }
 
 // requestedRecordDeletions prepares the response: a topic that is named twice becomes one, and topics without partitions are left out. The
@@ -82,12 +93,12 @@ func requestedRecordDeletions(req *kmsg.DeleteRecordsRequest) []kmsg.DeleteRecor
 }
 
 // deletablePartition resolves a partition whose records may be deleted. That excludes compact-only topics and internal ones, which protects
-// the audit trail.
-func (h *Handlers) deletablePartition(t *metadata.Topic, n int32) (record.PartitionID, error) {
+// the audit trail. An importer follows its source's log start offset under any cleanup.policy.
+func (h *Handlers) deletablePartition(t *metadata.Topic, n, importEpoch int32) (record.PartitionID, error) {
 	if t == nil || n < 0 || int(n) >= len(t.Partitions) {
 		return record.PartitionID{}, partition.ErrUnknownPartition
 	}
-	if metadata.InternalTopic(t.Name) || !h.Node.TopicDefaults.Settings.Effective(t).CleanupDelete {
+	if metadata.InternalTopic(t.Name) || importEpoch == metadata.NoImport && !h.Node.TopicDefaults.Settings.Effective(t).CleanupDelete {
 		return record.PartitionID{}, partition.ErrPolicy
 	}
 	return record.PartitionID{Topic: t.ID, Partition: n}, nil

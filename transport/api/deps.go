@@ -60,6 +60,12 @@ type Replicas interface {
 	Producers(id record.PartitionID) ([]partition.ActiveProducer, error)
 }
 
+// ImportLogs is the partition leaders' side of imports, apart from appends.
+type ImportLogs interface {
+	// DeleteImported is Replicas.DeleteRecords for the importer of a read-only topic.
+	DeleteImported(ctx context.Context, id record.PartitionID, offset int64, importEpoch int32) (logStart int64, err error)
+}
+
 // TxnLogs is the partition leaders' side of transactions.
 type TxnLogs interface {
 	// GuardTxn returns the guard for a transactional batch. Call it before verifying the partition with the coordinator.
@@ -240,6 +246,8 @@ type Deps struct {
 	// behind another. If nil, only this node is reachable.
 	TxnPeers Peers
 	TxnLogs  TxnLogs // if nil, transactional writes are rejected
+	// ImportLogs may be nil; then an importer cannot delete records.
+	ImportLogs ImportLogs
 	// Login verifies credentials. It is nil if no listener uses SASL.
 	Login *login.Checker
 	// History returns the newest changes of a partition's record that this node applied, oldest first; nil: none are kept.

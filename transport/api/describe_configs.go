@@ -40,6 +40,9 @@ func handleDescribeConfigs(h *Handlers, _ context.Context, r *transport.Request)
 			entries, err = h.configsOf(img, &requested)
 		}
 		x.ErrorCode, x.ErrorMessage = code(err), messageOrEmpty(err)
+		if err == nil && requested.ResourceType == kmsg.ConfigResourceTypeTopic {
+			describeImport(&x.UnknownTags, img.Topic(requested.ResourceName))
+		}
 		for _, e := range entries {
 			if len(requested.ConfigNames) == 0 || slices.Contains(requested.ConfigNames, e.name) {
 				x.Configs = append(x.Configs, e.encode(req))

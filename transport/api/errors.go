@@ -51,6 +51,7 @@ var kafkaErrors = []struct {
 	{partition.ErrInvalidAcks, kerr.InvalidRequiredAcks},
 	{partition.ErrOffsetNotAvailable, kerr.OffsetNotAvailable},
 	{partition.ErrQuarantined, kerr.KafkaStorageError},
+	{partition.ErrImportOffset, kerr.OffsetOutOfRange},
 	{partition.ErrPolicy, kerr.PolicyViolation},
 	{partition.ErrUnsupportedTimestamp, kerr.UnsupportedVersion},
 	{partition.ErrSessionNotFound, kerr.FetchSessionIDNotFound},
@@ -86,6 +87,9 @@ var kafkaErrors = []struct {
 	{metadata.ErrUnknownUser, kerr.ResourceNotFound},
 	{metadata.ErrInvalidUser, kerr.UnacceptableCredential},
 	{metadata.ErrLastSuper, kerr.PolicyViolation},
+	{metadata.ErrReadOnly, kerr.PolicyViolation},
+	{metadata.ErrImportFenced, kerr.ProducerFenced},
+	{metadata.ErrUnknownImportEpoch, kerr.UnknownLeaderEpoch},
 	// An unknown outcome may wrap one of the next two. They would tell the client that nothing was done.
 	{metadata.ErrOutcomeUnknown, kerr.RequestTimedOut},
 	{metadata.ErrNotController, kerr.NotController},

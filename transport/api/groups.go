@@ -12,6 +12,7 @@ import (
 	"cordwood/fsm/group"
 	"cordwood/fsm/metadata"
 	"cordwood/transport"
+	"cordwood/transport/dialect"
 )
 
 // maxConcurrentGroups limits the concurrent coordinator calls of one request.
@@ -37,6 +38,11 @@ func (h *Handlers) callCoordinator(ctx context.Context, r *transport.Request, na
 	q := group.RequestContext{Request: req, Host: "/" + host(r.Conn.Remote)}
 	if r.ClientID != nil {
 		q.ClientID = *r.ClientID
+	}
+	if commit, ok := req.(*kmsg.OffsetCommitRequest); ok {
+		if w, _ := dialect.ReadImportWriter(&commit.UnknownTags); w != nil { // its handler has validated and authorized the field
+			q.ImportEpoch = w.Epoch
+		}
 	}
 	if h.aclsEnforcedFor(r) {
 		q.Viewer = group.Viewer{Principal: principalOf(r), Host: r.Conn.Host}

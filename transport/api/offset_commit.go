@@ -1,6 +1,7 @@
 package api
 
 import (
+	"cmp"
 	"context"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -23,6 +24,7 @@ func handleOffsetCommit(h *Handlers, _ context.Context, r *transport.Request) tr
 	if !h.authorize(r, toRead, onGroup, req.Group) {
 		return body(group.Refuse(req, kerr.GroupAuthorizationFailed))
 	}
+	importEpoch, importErr := h.importEpoch(r, &req.UnknownTags)
 	img := h.Metadata.Image()
 	rejected := req.ResponseKind().(*kmsg.OffsetCommitResponse)
 	known := *req
@@ -31,6 +33,9 @@ func handleOffsetCommit(h *Handlers, _ context.Context, r *transport.Request) tr
 		topic, err := h.topicFor(r, toRead, img, t.Topic, t.TopicID, req.Version >= 10)
 		if topic != nil {
 			t.Topic, t.TopicID = topic.Name, topic.ID
+		}
+		if err = cmp.Or(importErr, err); err == nil && importEpoch != metadata.NoImport {
+			err = topic.Partitions[0].CheckWriter(importEpoch)
 		}
 		valid := t
 		valid.Partitions = nil

@@ -12,6 +12,7 @@ import (
 	"cordwood/fsm/partition"
 	"cordwood/logstore/record"
 	"cordwood/transport"
+	"cordwood/transport/dialect"
 	"cordwood/transport/internal/limit"
 )
 
@@ -113,9 +114,13 @@ func (p *produceOp) locate(r *transport.Request) {
 					e.err = metadata.ErrInvalidTopic // only the cluster writes there
 				}
 			}
+			batch := partition.ProducePartition{ID: e.id, Records: t.Partitions[j].Records}
+			if tags := &t.Partitions[j].UnknownTags; e.err == nil && tags.Len() > 0 {
+				batch.Import, e.err = p.h.importWriter(r, tags)
+			}
 			if e.err == nil {
 				e.appendIndex = len(p.replicaReq.Partitions)
-				p.replicaReq.Partitions = append(p.replicaReq.Partitions, partition.ProducePartition{ID: e.id, Records: t.Partitions[j].Records})
+				p.replicaReq.Partitions = append(p.replicaReq.Partitions, batch)
 			}
 			p.entries = append(p.entries, e)
 		}
@@ -168,7 +173,11 @@ func (p *produceOp) checkRequest(r *transport.Request) error {
 func (p *produceOp) claimsTransaction() bool {
 	for i := range p.req.Topics {
 		for j := range p.req.Topics[i].Partitions {
-			if record.ClaimsTransaction(p.req.Topics[i].Partitions[j].Records) {
+			rp := &p.req.Topics[i].Partitions[j]
+			if !record.ClaimsTransaction(rp.Records) {
+				continue
+			}
+			if _, imported := dialect.Field(&rp.UnknownTags, dialect.TagImportWriter); !imported {
 				return true
 			}
 		}
@@ -205,6 +214,9 @@ func (p *produceOp) check(ctx context.Context) {
 }
 
 func (p *produceOp) checkOne(ctx context.Context, batch *partition.ProducePartition, rules record.ProduceRules) error {
+	if batch.Import != nil {
+		return p.checkImport(ctx, batch)
+	}
 	t := p.img.TopicByID(batch.ID.Topic)
 	config := p.h.config(p.img, t)
 	rules.MaxBytes, rules.SegmentBytes, rules.MaxRecord = config.MaxMessageBytes, config.SegmentBytes, config.MaxRecordBytes
@@ -299,7 +311,9 @@ func (p *produceOp) fill(
 			rp.CurrentLeader.LeaderID, rp.CurrentLeader.LeaderEpoch = a.Leader, a.LeaderEpoch
 			hints.add(a.Leader)
 		}
-		rp.LogStartOffset = a.LogStart
+		if rp.LogStartOffset = a.LogStart; errors.Is(err, partition.ErrImportOffset) {
+			rp.BaseOffset = a.BaseOffset
+		}
 	}
 	if e.appendIndex < 0 && errors.Is(err, partition.ErrNotLeader) && p.req.Version >= 10 { // from GuardTxn
 		if rec := p.img.Partition(e.id); rec.Leader >= 0 && rec.Leader != p.h.Node.ID {
@@ -307,7 +321,9 @@ func (p *produceOp) fill(
 			hints.add(rec.Leader)
 		}
 	}
-	rp.ErrorCode = code(err)
+	if rp.ErrorCode = code(err); isImportError(err) {
+		rp.ErrorMessage = message(err)
+	}
 	var batch *record.BatchError
 	if !errors.As(err, &batch) {
 		return

@@ -54,6 +54,10 @@ const (
 
 	TagNodeSettings uint32 = 10130
 	TagNodeDebug    uint32 = 10131
+
+	TagImport       uint32 = 10150
+	TagImportChange uint32 = 10151
+	TagImportWriter uint32 = 10152
 )
 
 // privateField documents a private tagged field.
@@ -170,6 +174,18 @@ var fields = []privateField{
 			"Requires DescribeConfigs on the cluster"},
 	{TagNodeDebug, "DescribeConfigs", "both", "",
 		"request: a flag; response, JSON: the node's recent log, its metrics and its goroutine stacks. Requires Alter on the cluster"},
+
+	{TagImport, "CreateTopics", "request", "topic",
+		"JSON: the owner of an import, and whether it pauses compaction. The topic is read-only until it is promoted"},
+	{TagImport, "DescribeConfigs", "response", "resource",
+		"of an imported topic, JSON: topic id, import epoch, owner, whether it is promoted"},
+	{TagImportChange, "IncrementalAlterConfigs", "both", "",
+		"request without resources, JSON: topic ids with their import epochs, and whether to promote them or to raise the epochs; " +
+			"response, JSON: error code and message"},
+	{TagImportWriter, "Produce", "request", "partition",
+		"JSON: import epoch and expected log end offset. The records are any number of contiguous batches, which keep their offsets. " +
+			"If the log ends elsewhere, the response is OFFSET_OUT_OF_RANGE with the log end offset as its base offset"},
+	{TagImportWriter, "OffsetCommit, DeleteRecords, CreatePartitions", "request", "", "JSON: import epoch"},
 }
 
 const forced = "1: accept the quorum rule with two replicas"
