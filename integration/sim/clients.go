@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"cordwood/fsm/metadata"
 	"cordwood/fsm/partition"
 	"cordwood/logstore/record"
 )
@@ -51,6 +52,12 @@ type idempotent struct {
 
 // epochMilli is the start time of all worlds and the timestamp of all records.
 const epochMilli = 1_700_000_000_000
+
+// idemProducer is the id of the idempotent producer.
+const idemProducer = 7
+
+// forever is the timeout of produce requests.
+const forever = 100 * 365 * 24 * time.Hour
 
 // logLimit limits the records of a log, so that comparing stays cheap.
 const logLimit = 48
@@ -128,7 +135,7 @@ func (w *World) idemBatch(s *sent) []byte {
 	s.names, c.waiting = c.names, true
 	plain := w.newBatch(s.names...)
 	h, _ := record.ParseHeader(plain)
-	h.ProducerID, h.ProducerEpoch, h.BaseSequence = 7, c.epoch, c.seq
+	h.ProducerID, h.ProducerEpoch, h.BaseSequence = idemProducer, c.epoch, c.seq
 	return record.AppendBatch(nil, h, plain[record.HeaderSize:])
 }
 
@@ -144,7 +151,7 @@ func (w *World) offer(n *node, s *sent, batch []byte) {
 	}
 	epoch, end := l.Epoch(), p.Log().EndOffset()
 	s.epoch = epoch
-	s.pp = n.m.Produce(context.Background(), &partition.ProduceRequest{Acks: s.acks, Timeout: 100 * 365 * 24 * time.Hour,
+	s.pp = n.m.Produce(context.Background(), &partition.ProduceRequest{Acks: s.acks, Timeout: forever,
 		Partitions: []partition.ProducePartition{{ID: w.id, Records: batch, Header: h, Guard: s.guard, FromZero: s.fromZero}}})
 	if p.Log().EndOffset() > end { // no duplicate
 		for i, name := range s.names {
@@ -218,6 +225,8 @@ func (w *World) completeProduce(s *sent, a partition.ProduceResult) {
 			c.names, c.losses = nil, w.shadow.losses
 			w.count("acked idempotent")
 		}
+	case errors.Is(a.Err, metadata.ErrReadOnly):
+		w.count("read-only")
 	case s.idem && errors.Is(a.Err, record.ErrOutOfOrder):
 		if w.shadow.losses == c.losses {
 			w.fail("out of order without an unsafe election: %v; batch %v, sequence %d", a.Err, s.names, c.seq)

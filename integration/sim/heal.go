@@ -27,6 +27,8 @@ func (w *World) heal() {
 				w.cleanAll(dead)
 			case w.Profile.Groups:
 				w.settleGroups(dead)
+			case w.Profile.imports:
+				w.finishImport(dead)
 			default:
 				w.compare()
 			}

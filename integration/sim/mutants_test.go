@@ -31,11 +31,11 @@ var inStructure = map[string]string{
 }
 
 // atLeast is how many mutants have to be found in all, and how many by random schedules; see countsAsRandom.
-const atLeast, atLeastRandom = 134, 42
+const atLeast, atLeastRandom = 150, 42
 
 // countsAsRandom reports whether a mutant counts towards atLeastRandom.
 func countsAsRandom(name string) bool {
-	return !listed(mutant.Transactions, name) && !listed(mutant.FollowerReads, name)
+	return !listed(mutant.Transactions, name) && !listed(mutant.FollowerReads, name) && !listed(mutant.Imports, name)
 }
 
 // The parts of the budget that the rounds before the last one get: one in so many.
@@ -66,7 +66,7 @@ func TestFindsEveryMutant(t *testing.T) {
 	if *budgetFlag == 0 {
 		t.Skip("run by make sim-mutants")
 	}
-	mutants := slices.Concat(mutant.Checks, mutant.Compaction, mutant.Groups, mutant.Transactions, mutant.FollowerReads)
+	mutants := slices.Concat(mutant.Checks, mutant.Compaction, mutant.Groups, mutant.Transactions, mutant.FollowerReads, mutant.Imports)
 	if *onlyFlag != "" {
 		mutants = nil
 		for name := range strings.SplitSeq(*onlyFlag, ",") {
@@ -187,7 +187,7 @@ func (h *hunt) search(m mutant.Mutant, f finding, budget time.Duration) finding 
 	}
 	only := "" // all profiles
 	for profile, rows := range map[string][]mutant.Mutant{
-		"compaction": mutant.Compaction, "groups": mutant.Groups, "transactions": mutant.Transactions,
+		"compaction": mutant.Compaction, "groups": mutant.Groups, "transactions": mutant.Transactions, "import": mutant.Imports,
 	} {
 		if listed(rows, m.Name) {
 			only = profile

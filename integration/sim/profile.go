@@ -32,6 +32,7 @@ type Profile struct {
 
 	transactions  bool // Run simulates a txnCluster
 	followerReads bool // consumers may fetch from followers (follower_reads.go)
+	imports       bool // the topic is imported (import.go)
 }
 
 // Action is what one step does.
@@ -169,6 +170,7 @@ func Profiles() []Profile {
 			Weights: mix(map[Action]int{Power: 0, Rot: 8, Fail: 8, Full: 6, Checkpoint: 20, Flush: 60}),
 			Expect:  []string{"rot", "directory offline", "disk full", "damage reported", "acked"}},
 		transactionsProfile(),
+		importProfile(),
 	}, followerReadProfiles()...)
 }
 

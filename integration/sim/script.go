@@ -28,13 +28,14 @@ type Setup struct {
 	Groups      bool // it holds consumer groups
 
 	followerReads bool
+	imports       bool // it is imported; Rule applies after promotion
 }
 
 // NewScripted returns a world in which the first node leads.
 func NewScripted(s Setup) *World {
 	p := Profile{
 		Name: "script", Scripted: true, Nodes: s.Nodes, Replicas: s.Replicas, MinISR: s.MinISR, Rule: s.Rule, Durability: s.Durability,
-		KeepLeaders: s.KeepLeaders, Compact: s.Compact, Groups: s.Groups, followerReads: s.followerReads,
+		KeepLeaders: s.KeepLeaders, Compact: s.Compact, Groups: s.Groups, followerReads: s.followerReads, imports: s.imports,
 	}
 	if p.Replicas == 0 {
 		p.Replicas = 3

@@ -11,7 +11,7 @@ import (
 // entry is one record in the shadow.
 type entry struct {
 	epoch int32
-	name  int // -1: a marker
+	name  int // -1: a marker or a gap
 }
 
 // shadow knows what no replica can know: everything that was committed, in order, and what was acknowledged.
@@ -95,9 +95,9 @@ func entriesOf(spans []record.Span, from int64) (out []entry, end int64, err err
 		if err != nil {
 			break
 		}
-		for off := h.BaseOffset; rr.Next(); off++ {
+		for off := h.BaseOffset; rr.Next() || h.IsFiller() && off < h.EndOffset(); off++ {
 			e := entry{h.LeaderEpoch, -1}
-			if !h.IsControl() {
+			if !h.IsControl() && !h.IsFiller() {
 				e.name = nameOf(rr.Record.Value)
 			}
 			if off >= from {
@@ -161,6 +161,7 @@ func (w *World) observe() {
 			case off == int64(len(w.shadow.committed)) && led:
 				w.shadow.committed = append(w.shadow.committed, e)
 				w.count("committed")
+				w.checkImported(off, e)
 			default:
 				w.fail("I2: node %d (leads: %v) treats %d as committed, but the committed log ends at %d", n.id, led, off, len(w.shadow.committed))
 			}
@@ -216,6 +217,7 @@ func (w *World) check() {
 	w.checkLeader()
 	w.checkEligible()
 	w.checkHeld()
+	w.checkImportState()
 	for _, n := range w.nodes {
 		if p := n.replica(); p != nil {
 			if q, _ := p.Stuck(); q != "" {

@@ -88,12 +88,21 @@ func (w *World) step(a Action) {
 					return
 				}
 				w.count("log start")
+				if p.Record().Importing() {
+					w.fail("M5: node %d lets a client delete records of a read-only partition", n.id)
+				}
 			}
 		}
 	case Clean:
 		w.clean(n)
 	case Read:
-		w.read(n)
+		if w.Profile.imports {
+			w.readImported(n)
+		} else {
+			w.read(n)
+		}
+	case importBatches, claimImport, promoteImport, importStart:
+		w.stepImport(a, n)
 	case rackRead:
 		w.rackRead(n)
 	case Copy:

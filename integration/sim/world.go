@@ -36,6 +36,7 @@ type World struct {
 	reader  reader
 	txns    txns
 	groups  groups
+	imports imports
 	trace   []string
 	healing bool
 	blocked map[[2]int32]bool // pairs from, to between which no message passes
@@ -87,6 +88,10 @@ func (w *World) create() {
 	}
 	if p.Durability == "" {
 		t.Durability = pick(w.rng, metadata.DurabilityMemory, metadata.DurabilityDisk)
+	}
+	if p.imports {
+		t.Import = &metadata.Import{Owner: "sim"}
+		w.drawSource()
 	}
 	if r := w.apply(&metadata.CreateTopics{Topics: []metadata.NewTopic{t}}); r.Items[0] != nil {
 		w.fail("create: %v", r.Items[0])
@@ -149,6 +154,7 @@ func (w *World) apply(cmd metadata.Command) metadata.Result {
 		w.note("%T: %s", cmd, w.brief())
 		w.checkRecord(old, p)
 		w.checkReassignment(old, p)
+		w.checkPromotion(cmd, old, p)
 		w.countRecord(old, p)
 	}
 	return r
