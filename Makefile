@@ -15,6 +15,7 @@ STEPS   ?= 0
 BUDGET  ?= 5m
 MUTANTS ?=
 PAGE    ?=
+MINIO   ?= $(shell command -v minio)
 LOADED   = TestKilledNodes|TestRollingRestart|TestPowerLoss|TestLiveChanges
 MEASURED = TestLatencyDuringBalance|TestDecommissionOfDead|TestPausedFollower|TestCrowd|TestMorePartitions
 LOOP     = go test -tags "hashicorpmetrics integration" -count 1 -timeout 60m ./integration/loops -v
@@ -247,6 +248,16 @@ doctor: build ## plant faults one by one: doctor must name each; search debug bu
 .PHONY: lost-majority
 lost-majority: build ## kill two of three nodes, and compare what the last one and the command line say with golden text
 	$(LOOP) -run TestLostMajority
+
+.PHONY: backup-s3
+backup-s3: build ## back up a cluster under load to a local MinIO, destroy it and restore it (MINIO=/path/to/minio)
+	@test -n "$(MINIO)" || { echo "backup-s3 needs a MinIO server, such as conda-forge's minio-server: name it with MINIO=" >&2; exit 1; }
+	$(LOOP) -run TestBackupToMinIO -minio "$(MINIO)"
+
+.PHONY: backup-kafka
+backup-kafka: build ## back up a real Kafka and restore it into Cordwood (needs Java and Maven)
+	$(KAFKA) install
+	$(LOOP) -run TestBackupOfKafka -kafka "$(CURDIR)/$(KAFKA)"
 
 .PHONY: mixed
 mixed: build ## upgrade a cluster of each release node by node under load, with a rollback

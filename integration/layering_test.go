@@ -73,7 +73,13 @@ var rules = []rule{
 	{textfile, "", "every package that reads a user's file may import it"},
 	{"configs", "", "every part gets its settings as plain values"},
 
-	{"cmd/", "configs cluster/broker transport/certs transport/client fsm/access fsm/metadata fsm/promise logstore/machine logstore/record " +
+	{"cmd/cordwood/internal/store", "", "it stores objects without interpreting them"},
+	{"cmd/cordwood/internal/logcopy", "transport/client transport/dialect fsm/metadata fsm/partition logstore/record",
+		"it copies between clusters as a client, and does not know what a backup is"},
+	{"cmd/cordwood/internal/backup", "cmd/cordwood/internal/ transport/client fsm/access fsm/metadata logstore/record",
+		"it reads and writes clusters as a client"},
+	{"cmd/", "cmd/cordwood/internal/ " +
+		"configs cluster/broker transport/certs transport/client fsm/access fsm/metadata fsm/promise logstore/machine logstore/record " +
 		"logstore/vfs " +
 		"integration/dev integration/harness integration/lab integration/torture/",
 		"commands start things and print answers, and use only those parts of integration that ship with the binary"},
@@ -101,6 +107,7 @@ var only = map[string][]string{
 	"github.com/hashicorp/raft-boltdb/v2": {"cluster/controller"},
 	"github.com/hashicorp/memberlist":     {"cluster/membership"},
 	"github.com/spf13/viper":              {"configs"},
+	"github.com/minio/minio-go/v7":        {"cmd/cordwood/internal/store"},
 }
 
 const module = "cordwood"

@@ -46,7 +46,7 @@ func main() {
 	flag.IntVar(&b.count, "count", 5000, "records that the synchronous producer sends")
 	flag.BoolVar(&b.pprof, "pprof", false, "serve /debug/pprof on the nodes")
 	flag.StringVar(&only, "only", "", "measurements to run, separated by commas: append, fsync, fetch, one, three, bare, sync, "+
-		"idle, rules, ack, failover, thousand, commits, members, groups, grow, compact, beside, secured, quota, sim (default: all)")
+		"idle, rules, ack, failover, thousand, commits, members, groups, grow, compact, beside, secured, quota, backup, sim (default: all)")
 	flag.BoolVar(&scale, "scale", false, "measure a cluster with many partitions instead")
 	flag.IntVar(&partitions, "partitions", 0, "number of partitions for -scale (default: 10,000, then 100,000)")
 	flag.BoolVar(&cold, "cold", false, "don't fill the page cache first: quicker, but on a virtual machine the throughput is too low")
@@ -91,7 +91,7 @@ func (b *bench) run(ctx context.Context, only string, scale, cold bool, partitio
 		{"sync", b.synchronous}, {"idle", b.idle}, {"rules", b.rules}, {"ack", b.ack}, {"failover", b.failover},
 		{"thousand", b.thousand}, {"commits", b.commits}, {"members", b.members}, {"groups", b.groups}, {"grow", b.grow},
 		{"compact", b.compact}, {"beside", b.latencyDuringCompaction}, {"secured", b.secured}, {"quota", b.quota},
-		{"sim", b.sim},
+		{"backup", b.backup}, {"sim", b.sim},
 	}
 	for _, p := range parts {
 		if only != "" && !strings.Contains(","+only+",", ","+p.name+",") {

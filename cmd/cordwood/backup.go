@@ -1,0 +1,270 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"cordwood/cmd/cordwood/internal/backup"
+	"cordwood/cmd/cordwood/internal/logcopy"
+	"cordwood/cmd/cordwood/internal/store"
+	"cordwood/configs"
+	"cordwood/fsm/metadata"
+	"cordwood/transport/client"
+)
+
+const (
+	// copyTimeout replaces the default of --timeout for the requests of a copy, which should outlast a failover.
+	copyTimeout          = time.Minute
+	copyProgressInterval = 5 * time.Second
+	maxParallel          = 64
+)
+
+// backupFlags are the flags that the backup commands share.
+type backupFlags struct {
+	store    store.Options
+	rate     string
+	parallel int
+}
+
+func newBackupCommand(a *app) *cobra.Command {
+	f := &backupFlags{parallel: 4}
+	cmd := group("backup", "Back up topics to a directory or S3, and restore them at the same offsets", nil,
+		newBackupCreate(a, f), newBackupList(a, f), newBackupVerify(a, f), newBackupRestore(a, f), newBackupPrune(a, f))
+	flags := cmd.PersistentFlags()
+	flags.DurationVar(&f.store.Timeout, "store-timeout", 2*time.Minute, "Time limit for reading or writing one object")
+	flags.StringVar(&f.store.S3.Endpoint, "s3-endpoint", "", "URL of the S3 service; required for s3:// (AWS_ENDPOINT_URL_S3)")
+	flags.StringVar(&f.store.S3.Region, "s3-region", "", "Region of the bucket (AWS_REGION)")
+	flags.StringVar(&f.store.S3.CAFile, "s3-ca", "", "PEM file with the CA of the S3 service (AWS_CA_BUNDLE)")
+	flags.StringVar(&f.store.S3.CredentialsFile, "s3-credentials", "",
+		"AWS credentials file; without it, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are used")
+	flags.StringVar(&f.store.S3.Auth, "s3-auth", store.AuthStatic, "Source of S3 credentials: static, web-identity or instance-role")
+	return cmd
+}
+
+// copies adds the flags of a command that reads or writes records.
+func (f *backupFlags) copies(cmd *cobra.Command) *cobra.Command {
+	cmd.Flags().StringVar(&f.rate, "rate", "", "Limit in bytes per second, such as 50MiB")
+	cmd.Flags().IntVar(&f.parallel, "parallel", f.parallel, "Partitions or objects at a time; each needs up to 20 MiB of memory")
+	return cmd
+}
+
+// runBackupJob opens the store, reports progress while run works, and prints its result. run may return both a result and an error.
+func (a *app) runBackupJob(ctx context.Context, f *backupFlags, location string, run func(*backup.Job) (view, error)) error {
+	job := &backup.Job{Meter: new(logcopy.Meter), Parallel: f.parallel}
+	if f.rate != "" {
+		rate, err := configs.ParseByteSize(strings.TrimSuffix(f.rate, "/s"))
+		if err != nil {
+			return usage("--rate: " + err.Error())
+		}
+		job.Meter.Rate = rate.Int64()
+	}
+	switch {
+	case f.parallel < 1 || f.parallel > maxParallel:
+		return usage(fmt.Sprintf("--parallel must be from 1 to %d", maxParallel))
+	case f.store.Timeout <= 0:
+		return usage("--store-timeout must be more than 0s")
+	case a.watch > 0:
+		return usage("backup commands do not support --watch")
+	}
+	var err error
+	f.store.S3.Getenv = a.variable
+	if job.Store, err = store.Open(location, f.store); err != nil {
+		return backupFailure(err)
+	}
+	return a.show(ctx, nil, func(ctx context.Context) (view, error) {
+		defer a.reportProgress(ctx, job.Meter)()
+		v, err := run(job)
+		return v, backupFailure(err)
+	})
+}
+
+// reportProgress prints a line at intervals until stop is called.
+func (a *app) reportProgress(ctx context.Context, m *logcopy.Meter) (stop func()) {
+	ctx, cancel := context.WithCancel(ctx)
+	done := make(chan struct{})
+	go func() {
+		defer close(done)
+		for client.Pause(ctx, copyProgressInterval) {
+			if p := m.Progress(); p.Fraction > 0 {
+				a.note("%s: %.0f%%, %s, about %s left", p.Phase, 100*p.Fraction, client.Bytes(p.Bytes), p.Left.Round(time.Second))
+			} else if p.Phase != "" {
+				a.note("%s", p.Phase)
+			}
+		}
+	}()
+	return func() {
+		cancel()
+		<-done
+	}
+}
+
+// withCopyConn runs fn with a connection that has no overall time limit.
+func (a *app) withCopyConn(ctx context.Context, fn func(*logcopy.Conn) (view, error)) (view, error) {
+	c, err := a.connect(ctx)
+	if err != nil {
+		return nil, err
+	}
+	defer c.Close()
+	timeout := copyTimeout
+	if a.given("timeout") {
+		timeout = a.timeout
+	}
+	return fn(logcopy.NewConn(c, timeout))
+}
+
+// backupFailure adds the exit code and a hint to an error.
+func backupFailure(err error) error {
+	var f *failure
+	if err == nil || errors.As(err, &f) {
+		return err
+	}
+	f = &failure{code: exitCodeUndecided, err: err}
+	switch {
+	case errors.Is(err, store.ErrOptions):
+		f.code = exitUsage
+	case errors.Is(err, backup.ErrDamaged):
+		f.code = exitLost
+	case errors.Is(err, backup.ErrNoBackup), errors.Is(err, fs.ErrNotExist):
+		f.code = exitNotFound
+	case errors.Is(err, fs.ErrPermission):
+		f.code = exitUnauthorised
+	case errors.Is(err, store.ErrTimeout):
+		f.code = exitUnreachable
+	case errors.Is(err, backup.ErrRefused), errors.Is(err, metadata.ErrLevel):
+		f.code = exitRefused
+	case errors.Is(err, kerr.TopicAlreadyExists):
+		f.hint = "restore never writes to an existing topic: use --rename or --topics, or delete it. An unfinished restore needs the same flags"
+	case errors.Is(err, kerr.InvalidReplicationFactor):
+		f.hint = "choose another replication factor with --replication"
+	case errors.Is(err, kerr.InvalidConfig):
+		f.hint = "override a topic config with -c KEY=VALUE"
+	}
+	if errors.As(err, new(*backup.UnfinishedError)) {
+		f.hint = "the new topics stay read-only: repeat the command to continue, or delete them"
+	}
+	return f
+}
+
+func topicSelection(pattern string) (backup.Selection, error) {
+	s, err := backup.NewSelection(pattern)
+	if err != nil {
+		return s, usage("--topics takes a regular expression, such as 'orders.*': " + err.Error())
+	}
+	return s, nil
+}
+
+// warnings prints what a backup command wants to point out.
+func (a *app) warnings(prefix string, lines []string) {
+	for _, line := range lines {
+		a.note("%s%s", prefix, line)
+	}
+}
+
+// optionalID returns the backup id that may follow the location.
+func optionalID(args []string) string {
+	if len(args) > 1 {
+		return args[1]
+	}
+	return ""
+}
+
+func newBackupCreate(a *app, f *backupFlags) *cobra.Command {
+	var opt backup.CreateOptions
+	var pattern string
+	cmd := a.shaped(&cobra.Command{Use: "create URL", Short: "Back up a Cordwood or Kafka cluster",
+		Long: "Back up records, topic configs, group offsets, ACLs and quotas to a directory or s3://bucket/prefix. If URL holds a backup " +
+			"of the same cluster and --topics, only new records are copied. Exits with 8 if something was deleted before it could be copied.",
+		Example: "  cordwood backup create /mnt/backups\n" +
+			"  cordwood backup create s3://backups/prod --s3-endpoint https://minio.example:9000 --topics 'orders.*' --full",
+		Args: takes(1, 1, "a directory or an S3 URL"),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if opt.Topics, err = topicSelection(pattern); err != nil {
+				return err
+			}
+			f.store.Create = true
+			return a.runBackupJob(cmd.Context(), f, args[0], func(job *backup.Job) (view, error) {
+				return a.withCopyConn(cmd.Context(), func(source *logcopy.Conn) (view, error) {
+					created, err := job.Create(cmd.Context(), source, opt)
+					if err != nil {
+						return nil, err
+					}
+					if a.warnings("warning: ", created.Warnings); len(created.Omitted) > 0 {
+						err = newFailure(exitPartial, "the backup lacks %s", strings.Join(created.Omitted, "; "))
+					}
+					return &backupCreatedView{apiVersion, *created}, err
+				})
+			})
+		}}, &backupCreatedView{})
+	cmd.Flags().StringVar(&pattern, "topics", "", "Regular expression that matches whole topic names (default: all topics)")
+	cmd.Flags().BoolVar(&opt.Full, "full", false, "Copy all records, into a new directory")
+	cmd.Flags().BoolVar(&opt.SkipAccess, "skip-access", false, "Leave out ACLs and quotas")
+	cmd.Flags().DurationVar(&opt.TxnWait, "transaction-wait", 16*time.Minute, "Time limit for the transactions that are open at the start")
+	return f.copies(cmd)
+}
+
+func newBackupList(a *app, f *backupFlags) *cobra.Command {
+	return a.shaped(&cobra.Command{Use: "list URL", Aliases: []string{"ls"}, Short: "List the complete backups, oldest first",
+		Example: "  cordwood backup list /mnt/backups", Args: takes(1, 1, "a directory or an S3 URL"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.runBackupJob(cmd.Context(), f, args[0], func(job *backup.Job) (view, error) {
+				catalog, err := backup.List(cmd.Context(), job.Store)
+				if err != nil {
+					return nil, err
+				}
+				a.warnings("running, interrupted or partly pruned: ", catalog.Incomplete)
+				return &backupListView{apiVersion, catalog.Backups}, catalog.Err()
+			})
+		}}, &backupListView{})
+}
+
+func newBackupVerify(a *app, f *backupFlags) *cobra.Command {
+	return f.copies(a.shaped(&cobra.Command{Use: "verify URL [ID]", Short: "Read backups and check every byte",
+		Long:    "Read one backup, or all, and check every checksum and record. It needs no cluster. Exits with 20 if anything is damaged.",
+		Example: "  cordwood backup verify /mnt/backups", Args: takes(1, 2, "a directory or an S3 URL, and optionally a backup id"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			return a.runBackupJob(cmd.Context(), f, args[0], func(job *backup.Job) (view, error) {
+				verified, err := job.Verify(cmd.Context(), optionalID(args))
+				if err != nil {
+					return nil, err
+				}
+				if len(verified.Problems) > 0 {
+					err = exit(exitLost)
+				}
+				return &backupVerifiedView{apiVersion, *verified}, err
+			})
+		}}, &backupVerifiedView{}))
+}
+
+func newBackupPrune(a *app, f *backupFlags) *cobra.Command {
+	var opt backup.PruneOptions
+	cmd := a.shaped(&cobra.Command{Use: "prune URL --keep-full N", Short: "Delete old full backups with their incremental backups",
+		Example: "  cordwood backup prune /mnt/backups --keep-full 4 --dry-run", Args: takes(1, 1, "a directory or an S3 URL"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if opt.KeepFull < 1 {
+				return usage("--keep-full must be at least 1")
+			}
+			if opt.IncompleteAfter != 0 && opt.IncompleteAfter < time.Hour {
+				return usage("--incomplete-after must be at least 1h, so that it cannot hit a running backup")
+			}
+			return a.runBackupJob(cmd.Context(), f, args[0], func(job *backup.Job) (view, error) {
+				pruned, err := job.Prune(cmd.Context(), opt)
+				if err != nil {
+					return nil, err
+				}
+				a.warnings("kept an incomplete directory (see --incomplete-after): ", pruned.Incomplete)
+				return &backupPrunedView{apiVersion, *pruned}, nil
+			})
+		}}, &backupPrunedView{})
+	cmd.Flags().IntVar(&opt.KeepFull, "keep-full", 0, "Full backups to keep for each cluster and topic selection")
+	cmd.Flags().DurationVar(&opt.IncompleteAfter, "incomplete-after", 0,
+		"Also delete what an interrupted full backup or prune has left, once it is this old")
+	cmd.Flags().BoolVar(&opt.DryRun, "dry-run", false, "Only show what would be deleted")
+	return cmd
+}

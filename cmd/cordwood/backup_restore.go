@@ -1,0 +1,84 @@
+package main
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/spf13/cobra"
+
+	"cordwood/cmd/cordwood/internal/backup"
+	"cordwood/cmd/cordwood/internal/logcopy"
+)
+
+// restoreFlags are the flags of backup restore. parse completes the options from the others.
+type restoreFlags struct {
+	backup.RestoreOptions
+	pattern, acls    string
+	renames, configs []string
+}
+
+func (f *restoreFlags) parse() (err error) {
+	if f.Topics, err = topicSelection(f.pattern); err != nil {
+		return err
+	}
+	if f.Rename, err = keyValueMap("--rename", f.renames); err != nil {
+		return err
+	}
+	if f.Configs, err = keyValueMap("-c", f.configs); err != nil {
+		return err
+	}
+	if f.ACLs = backup.ACLScope(f.acls); f.ACLs != backup.ACLsSelected && f.ACLs != backup.ACLsAll && f.ACLs != backup.ACLsNone {
+		return usage("--acls must be selected, all or none")
+	}
+	return nil
+}
+
+// keyValueMap reads key=value arguments whose keys must differ.
+func keyValueMap(flag string, args []string) (map[string]string, error) {
+	pairs, err := keyValues(flag, args)
+	values := map[string]string{}
+	for _, p := range pairs {
+		if _, twice := values[p.Name]; twice {
+			return nil, usage(fmt.Sprintf("%s names %s twice", flag, p.Name))
+		}
+		values[p.Name] = p.Value
+	}
+	return values, err
+}
+
+func newBackupRestore(a *app, shared *backupFlags) *cobra.Command {
+	var f restoreFlags
+	cmd := a.shaped(&cobra.Command{Use: "restore URL [ID]", Short: "Restore a backup into new topics, at the same offsets",
+		Long: "Restore a backup, by default the newest, into new topics. They stay read-only until every record has been read back, so an " +
+			"interrupted restore can be repeated. Exits with 8 if a group is in use and keeps its own offsets.",
+		Example: "  cordwood backup restore /mnt/backups\n" +
+			"  cordwood backup restore /mnt/backups --topics orders --rename orders=orders-old -c retention.ms=-1",
+		Args: takes(1, 2, "a directory or an S3 URL, and optionally a backup id"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := f.parse(); err != nil {
+				return err
+			}
+			f.ID = optionalID(args)
+			return a.runBackupJob(cmd.Context(), shared, args[0], func(job *backup.Job) (view, error) {
+				return a.withCopyConn(cmd.Context(), func(target *logcopy.Conn) (view, error) {
+					restored, err := job.Restore(cmd.Context(), target, f.RestoreOptions)
+					if err != nil {
+						return nil, err
+					}
+					if a.warnings("warning: ", restored.Warnings); len(restored.Skipped) > 0 {
+						err = newFailure(exitPartial, "not restored: %s", strings.Join(restored.Skipped, "; "))
+					}
+					return &backupRestoredView{apiVersion, *restored}, err
+				})
+			})
+		}}, &backupRestoredView{})
+	flags := cmd.Flags()
+	flags.StringVar(&f.pattern, "topics", "", "Regular expression that matches whole topic names in the backup (default: all)")
+	flags.StringArrayVar(&f.renames, "rename", nil, "Restore a topic under another name, OLD=NEW; repeatable")
+	flags.StringArrayVarP(&f.configs, "config", "c", nil, "Override a config of every restored topic, KEY=VALUE; repeatable")
+	flags.Int16VarP(&f.Replication, "replication", "r", 0, "Replication factor (default: that of the source)")
+	flags.BoolVar(&f.AllowExpired, "allow-expired", false, "Restore records older than retention.ms, although retention will delete them")
+	flags.StringVar(&f.acls, "acls", string(backup.ACLsSelected), "ACLs to restore: selected (of the restored topics and groups), all or none")
+	flags.BoolVar(&f.Quotas, "quotas", false, "Also restore client quotas, replacing values that are set")
+	return shared.copies(cmd)
+}

@@ -1,0 +1,156 @@
+package backup
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"regexp"
+	"slices"
+	"strings"
+	"time"
+
+	"cordwood/cmd/cordwood/internal/store"
+)
+
+// Summary describes one backup.
+type Summary struct {
+	ID        string    `json:"id"`
+	Full      string    `json:"full"` // id of the full backup that it builds on; its own if it is one
+	Started   time.Time `json:"started"`
+	Finished  time.Time `json:"finished"`
+	ClusterID string    `json:"clusterId"`
+	Selection string    `json:"selection"` // pattern of its topics; empty: all
+	Topics    int       `json:"topics"`
+	Bytes     int64     `json:"bytes"`    // that a restore reads
+	NewBytes  int64     `json:"newBytes"` // that it added to the store
+	Omitted   []string  `json:"omitted"`  // what existed when it started, but could not be copied
+}
+
+// series identifies the backups that build on each other and are counted together.
+type series struct{ clusterID, selection string }
+
+func (b *Summary) series() series { return series{b.ClusterID, b.Selection} }
+
+func (m *manifest) summary() Summary {
+	b := Summary{ID: m.ID, Full: m.Full, Started: m.Started, Finished: m.Finished, ClusterID: m.ClusterID, Selection: m.Selection,
+		Topics: len(m.Topics), Omitted: append([]string{}, m.Omitted...)}
+	own := m.dataDir()
+	for o := range objects(m.Topics) {
+		if b.Bytes += o.Size; strings.HasPrefix(o.Key, own) {
+			b.NewBytes += o.Size
+		}
+	}
+	return b
+}
+
+// Catalog is the content of a store.
+type Catalog struct {
+	Backups    []Summary        // oldest first
+	Unreadable map[string]error // by id: manifests that are damaged or too new
+	Incomplete []string         // directories without their full backup: it is running, was interrupted, or is being pruned
+}
+
+// List reads all manifests of a store.
+func List(ctx context.Context, s store.Store) (*Catalog, error) {
+	dirs, err := s.Dirs(ctx)
+	if err != nil {
+		return nil, err
+	}
+	c := &Catalog{Backups: []Summary{}, Unreadable: map[string]error{}}
+	for _, dir := range dirs {
+		if validID.MatchString(dir) {
+			if err := c.add(ctx, s, dir); err != nil {
+				return nil, err
+			}
+		}
+	}
+	slices.SortFunc(c.Backups, func(a, b Summary) int { return cmp.Or(a.Started.Compare(b.Started), cmp.Compare(a.ID, b.ID)) })
+	return c, nil
+}
+
+func (c *Catalog) add(ctx context.Context, s store.Store, dir string) error {
+	entries, err := s.List(ctx, dir+"/manifests")
+	if err != nil {
+		return err
+	}
+	if !slices.ContainsFunc(entries, func(e store.Entry) bool { return e.Key == manifestKey(dir, dir) }) {
+		c.Incomplete = append(c.Incomplete, dir)
+		return nil
+	}
+	for _, e := range entries {
+		id := path.Base(e.Key)
+		if !validID.MatchString(id) {
+			continue
+		}
+		switch m, err := loadManifest(ctx, s, dir, id); {
+		case err == nil:
+			c.Backups = append(c.Backups, m.summary())
+		case errors.Is(err, ErrDamaged), errors.Is(err, ErrNewer):
+			c.Unreadable[id] = err
+		case !errors.Is(err, fs.ErrNotExist): // else it was pruned meanwhile
+			return err
+		}
+	}
+	return nil
+}
+
+// Err joins the errors of the unreadable manifests.
+func (c *Catalog) Err() error {
+	var errs []error
+	for _, err := range c.Unreadable {
+		errs = append(errs, err)
+	}
+	slices.SortFunc(errs, func(a, b error) int { return cmp.Compare(a.Error(), b.Error()) })
+	return errors.Join(errs...)
+}
+
+// find returns a backup. Without an id it returns the newest one, unless that would be a guess.
+func (c *Catalog) find(id string) (Summary, error) {
+	if id != "" {
+		if i := slices.IndexFunc(c.Backups, func(b Summary) bool { return b.ID == id }); i >= 0 {
+			return c.Backups[i], nil
+		}
+		return Summary{}, cmp.Or(c.Unreadable[id], fmt.Errorf("%w: %s", ErrNoBackup, id))
+	}
+	if err := c.Err(); err != nil {
+		return Summary{}, fmt.Errorf("the newest backup is unknown, so name one: %w", err)
+	}
+	if len(c.Backups) == 0 {
+		return Summary{}, fmt.Errorf("%w: the store holds no complete backup", ErrNoBackup)
+	}
+	newest := c.Backups[len(c.Backups)-1]
+	if slices.ContainsFunc(c.Backups, func(b Summary) bool { return b.series() != newest.series() }) {
+		return Summary{}, fmt.Errorf("%w: the store holds backups of several clusters or topic selections, so name one", ErrRefused)
+	}
+	return newest, nil
+}
+
+// base returns the backup that an incremental one builds on: the newest in the directory of the newest full backup.
+func (c *Catalog) base(of series) (base Summary, found bool) {
+	for _, b := range c.Backups {
+		if b.series() == of && (b.ID == b.Full || b.Full == base.Full) {
+			base, found = b, true
+		}
+	}
+	return base, found
+}
+
+// Selection is a regular expression that matches whole topic names. The zero value selects all topics.
+type Selection struct {
+	pattern string
+	re      *regexp.Regexp
+}
+
+// NewSelection compiles a pattern. An empty one selects all topics.
+func NewSelection(pattern string) (Selection, error) {
+	if _, err := regexp.Compile(pattern); err != nil || pattern == "" {
+		return Selection{}, err
+	}
+	re, err := regexp.Compile(`^(?:` + pattern + `)$`)
+	return Selection{pattern, re}, err
+}
+
+func (s Selection) matches(name string) bool { return s.re == nil || s.re.MatchString(name) }

@@ -1,0 +1,167 @@
+package backup
+
+import (
+	"context"
+	"fmt"
+	"maps"
+	"slices"
+	"strconv"
+	"time"
+
+	"cordwood/cmd/cordwood/internal/logcopy"
+	"cordwood/fsm/metadata"
+)
+
+func (r *restoration) warn(format string, args ...any) {
+	r.result.Warnings = append(r.result.Warnings, fmt.Sprintf(format, args...))
+}
+
+func (r *restoration) newName(name string) string {
+	if to, ok := r.opt.Rename[name]; ok {
+		return to
+	}
+	return name
+}
+
+// load reads the manifest, reduces it to the selected topics, and checks that their objects exist.
+func (r *restoration) load(ctx context.Context) error {
+	catalog, err := List(ctx, r.Store)
+	if err != nil {
+		return err
+	}
+	b, err := catalog.find(r.opt.ID)
+	if err != nil {
+		return err
+	}
+	if r.m, err = loadManifest(ctx, r.Store, b.Full, b.ID); err != nil {
+		return err
+	}
+	if err := r.selectTopics(); err != nil {
+		return err
+	}
+	stored, err := takeInventory(ctx, r.Store, b.Full)
+	if err != nil {
+		return err
+	}
+	return stored.check(r.m.Topics)
+}
+
+func (r *restoration) selectTopics() error {
+	r.result.ID = r.m.ID
+	for _, what := range r.m.Omitted {
+		r.warn("the backup lacks %s", what)
+	}
+	r.m.Topics = slices.DeleteFunc(r.m.Topics, func(t topic) bool { return !r.opt.Topics.matches(t.Name) })
+	r.m.Offsets = slices.DeleteFunc(r.m.Offsets, func(o groupOffset) bool { return !r.opt.Topics.matches(o.Topic) })
+	if len(r.m.Topics) == 0 {
+		return fmt.Errorf("%w: no topic of backup %s is selected", ErrRefused, r.m.ID)
+	}
+	for _, name := range slices.Sorted(maps.Keys(r.opt.Rename)) {
+		if !slices.ContainsFunc(r.m.Topics, func(t topic) bool { return t.Name == name }) {
+			return fmt.Errorf("%w: cannot rename %s, which is not among the selected topics", ErrRefused, name)
+		}
+	}
+	sources := map[string]string{}
+	for i, t := range r.m.Topics {
+		restored := RestoredTopic{Name: r.newName(t.Name), Source: t.Name, Partitions: len(t.Partitions)}
+		metric := metadata.MetricName(restored.Name) // the cluster rejects names that differ only in dots and underscores
+		if other, taken := sources[metric]; taken {
+			return fmt.Errorf("%w: %s and %s would both be restored as %s", ErrRefused, other, t.Name, restored.Name)
+		}
+		for o := range objects(r.m.Topics[i : i+1]) {
+			restored.Bytes += o.Size
+		}
+		sources[metric], r.result.Topics = t.Name, append(r.result.Topics, restored)
+	}
+	return nil
+}
+
+// owners returns the owner of each new topic. It covers the options that shape a topic, so that a rerun cannot silently ignore new ones.
+func (r *restoration) owners() map[string]string {
+	options := checksum(fmt.Append(nil, r.opt.Configs, r.opt.Replication))[:8]
+	owners := map[string]string{}
+	for _, t := range r.result.Topics {
+		owners[t.Name] = fmt.Sprintf("restore of %s from backup %s with options %s", t.Source, r.m.ID, options)
+	}
+	return owners
+}
+
+// planTopics returns the topics that do not exist yet, after the cluster has validated them.
+func (r *restoration) planTopics(ctx context.Context) (missing []logcopy.NewImport, err error) {
+	if err := r.target.CheckImportLevel(ctx); err != nil {
+		return nil, fmt.Errorf("the cluster cannot import topics: %w", err)
+	}
+	owners := r.owners()
+	existing, err := r.target.ExistingImports(ctx, owners)
+	if err != nil {
+		return nil, err
+	}
+	for i := range r.m.Topics {
+		t := &r.m.Topics[i]
+		n := logcopy.NewImport{Name: r.newName(t.Name), Partitions: int32(len(t.Partitions)), Replication: t.Replication}
+		if _, exists := existing[n.Name]; exists {
+			continue
+		}
+		if r.opt.Replication != 0 {
+			n.Replication = r.opt.Replication
+		}
+		n.Import = metadata.Import{Owner: owners[n.Name], PauseCompaction: true}
+		defaults, err := r.target.ValidateImport(ctx, n)
+		if err != nil {
+			return nil, err
+		}
+		n.Configs = r.configsOf(t, defaults)
+		effective, err := r.target.ValidateImport(ctx, n)
+		if err != nil {
+			return nil, err
+		}
+		if err := r.checkRetention(t, effective, time.Now()); err != nil {
+			return nil, err
+		}
+		missing = append(missing, n)
+	}
+	return missing, nil
+}
+
+// configsOf returns the configs that give a topic its effective values in a cluster with other defaults.
+func (r *restoration) configsOf(t *topic, defaults map[string]string) map[string]string {
+	configs := map[string]string{}
+	for name, value := range t.Configs {
+		setting, known := metadata.LookupSetting(name)
+		explicit := slices.Contains(t.Overrides, name)
+		switch {
+		case name == metadata.SettingLeaderThrottled || name == metadata.SettingFollowerThrottled: // they name the source's nodes
+		case !known || !setting.Honoured:
+			if explicit {
+				r.warn("%s: %s=%s is not restored, because it has no effect in Cordwood", t.Name, name, value)
+			}
+		case explicit:
+			configs[name] = value
+		case name == metadata.SettingMinISR || name == metadata.SettingUncleanElection || name == metadata.SettingRecovery:
+			// These defaults belong to the cluster.
+		case value != defaults[name]:
+			configs[name] = value
+		}
+	}
+	maps.Copy(configs, r.opt.Configs)
+	return configs
+}
+
+// checkRetention refuses records that retention would delete right after promotion. effective are the configs of the new topic.
+func (r *restoration) checkRetention(t *topic, effective map[string]string, now time.Time) error {
+	_, chosen := r.opt.Configs[metadata.SettingRetentionMS]
+	if chosen || r.opt.AllowExpired || !(&topic{Configs: effective}).hasPolicy("delete") {
+		return nil
+	}
+	retention, err := strconv.ParseInt(effective[metadata.SettingRetentionMS], 10, 64)
+	if err != nil || retention < 0 {
+		return err
+	}
+	for o := range objects([]topic{*t}) {
+		if o.Oldest >= 0 && now.UnixMilli()-o.Oldest > retention {
+			return fmt.Errorf("%w: %s has records from %s, older than its %s=%d: pass -c %[4]s=VALUE to keep them, or --allow-expired",
+				ErrRefused, t.Name, time.UnixMilli(o.Oldest).UTC().Format(time.RFC3339), metadata.SettingRetentionMS, retention)
+		}
+	}
+	return nil
+}

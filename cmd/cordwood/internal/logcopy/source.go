@@ -1,0 +1,173 @@
+package logcopy
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"golang.org/x/sync/errgroup"
+
+	"cordwood/fsm/metadata"
+	"cordwood/logstore/record"
+	"cordwood/transport/client"
+)
+
+const (
+	namesPerRequest    = 500
+	concurrentRequests = 8
+)
+
+// Topic describes a topic of the source.
+type Topic struct {
+	Name        string
+	ID          record.TopicID
+	Partitions  int32
+	Replication int16
+}
+
+// Partition returns one of the topic's partitions.
+func (t *Topic) Partition(n int) Partition { return Partition{t.Name, t.ID, int32(n)} }
+
+// Topics returns the cluster id and the selected topics, by name. The broker's own topics are never selected.
+func (c *Conn) Topics(ctx context.Context, selects func(name string) bool) (clusterID string, topics []Topic, err error) {
+	err = retry(ctx, c.timeout, func(ctx context.Context) error {
+		resp, err := kmsg.NewPtrMetadataRequest().RequestWith(ctx, c)
+		if err != nil {
+			return err
+		}
+		if topics = nil; resp.ClusterID != nil {
+			clusterID = *resp.ClusterID
+		}
+		for _, t := range resp.Topics {
+			if t.Topic == nil || t.IsInternal || metadata.InternalTopic(*t.Topic) || *t.Topic == "__remote_log_metadata" || !selects(*t.Topic) {
+				continue
+			}
+			if err := client.Refused(*t.Topic, t.ErrorCode, nil); err != nil {
+				return err
+			}
+			topic := Topic{Name: *t.Topic, ID: t.TopicID, Partitions: int32(len(t.Partitions))}
+			for i, p := range t.Partitions { // one that is being reassigned has more replicas
+				if n := int16(len(p.Replicas)); i == 0 || n < topic.Replication {
+					topic.Replication = n
+				}
+			}
+			topics = append(topics, topic)
+		}
+		return nil
+	})
+	slices.SortFunc(topics, func(a, b Topic) int { return strings.Compare(a.Name, b.Name) })
+	return clusterID, topics, err
+}
+
+// Configs are the configs of a topic.
+type Configs struct {
+	Values    map[string]string // effective; sensitive ones are left out
+	Overrides []string          // names of those that are set on the topic, sorted
+}
+
+// Configs returns the configs of topics, by name.
+func (c *Conn) Configs(ctx context.Context, names []string) (map[string]Configs, error) {
+	all := map[string]Configs{}
+	return all, c.describeTopics(ctx, names, func(r *kmsg.DescribeConfigsResponseResource) error {
+		configs := Configs{Values: map[string]string{}}
+		for _, x := range r.Configs {
+			if x.Value == nil || x.IsSensitive {
+				continue
+			}
+			if configs.Values[x.Name] = *x.Value; x.Source == kmsg.ConfigSourceDynamicTopicConfig {
+				configs.Overrides = append(configs.Overrides, x.Name)
+			}
+		}
+		slices.Sort(configs.Overrides)
+		all[r.ResourceName] = configs
+		return client.Refused("configs of "+r.ResourceName, r.ErrorCode, r.ErrorMessage)
+	})
+}
+
+// describeTopics calls each with the DescribeConfigs result of every topic; again after a retriable error.
+func (c *Conn) describeTopics(ctx context.Context, names []string, each func(*kmsg.DescribeConfigsResponseResource) error) error {
+	for names := range slices.Chunk(names, namesPerRequest) {
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		for _, name := range names {
+			req.Resources = append(req.Resources,
+				kmsg.DescribeConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: name})
+		}
+		err := retry(ctx, c.timeout, func(ctx context.Context) error {
+			resp, err := req.RequestWith(ctx, c)
+			for i := 0; err == nil && i < len(resp.Resources); i++ {
+				err = each(&resp.Resources[i])
+			}
+			return err
+		})
+		if err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// Offsets holds an offset for each partition of some topics, indexed like them.
+type Offsets [][]int64
+
+// LogStarts returns the log start offsets of topics.
+func (c *Conn) LogStarts(ctx context.Context, topics []Topic) (Offsets, error) {
+	return listOffsets(ctx, c.Client, topics, client.First)
+}
+
+// StableEnds returns high watermarks below which every transaction that committed before the call is complete. A transaction's markers
+// follow its commit, so it first waits until the last stable offsets have reached the high watermarks of now.
+func (c *Conn) StableEnds(ctx context.Context, topics []Topic, wait time.Duration) (Offsets, error) {
+	ends, err := listOffsets(ctx, c.Client, topics, client.End)
+	if err != nil {
+		return nil, err
+	}
+	for deadline := time.Now().Add(wait); ; {
+		stable, err := listOffsets(ctx, c.WithStableOffsets(), topics, client.End)
+		if err != nil {
+			return nil, err
+		}
+		p, offset, blocked := firstBelow(topics, stable, ends)
+		switch {
+		case !blocked:
+			return listOffsets(ctx, c.Client, topics, client.End)
+		case time.Now().After(deadline):
+			return nil, fmt.Errorf("%s: the transaction that began at offset %d is still open after %s", p, offset, wait)
+		case !client.Pause(ctx, retryInterval):
+			return nil, ctx.Err()
+		}
+	}
+}
+
+func firstBelow(topics []Topic, offsets, bounds Offsets) (p Partition, offset int64, found bool) {
+	for i := range topics {
+		for n, offset := range offsets[i] {
+			if offset < bounds[i][n] {
+				return topics[i].Partition(n), offset, true
+			}
+		}
+	}
+	return p, 0, false
+}
+
+func listOffsets(ctx context.Context, c *client.Client, topics []Topic, at int64) (Offsets, error) {
+	all := make(Offsets, len(topics))
+	requests, ctx := errgroup.WithContext(ctx)
+	requests.SetLimit(concurrentRequests)
+	for i, t := range topics {
+		requests.Go(func() error {
+			numbers := make([]int32, t.Partitions)
+			for n := range numbers {
+				numbers[n] = int32(n)
+			}
+			offsets, err := c.AllOffsets(ctx, t.Name, numbers, at)
+			for _, n := range numbers {
+				all[i] = append(all[i], offsets[n])
+			}
+			return err
+		})
+	}
+	return all, requests.Wait()
+}

@@ -1,0 +1,111 @@
+package store
+
+import (
+	"cmp"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/minio/minio-go/v7/pkg/credentials"
+
+	"cordwood/configs/textfile"
+)
+
+// The sources of S3 credentials. None is a fallback for another: the last two ask a further service, and only when they are chosen.
+const (
+	AuthStatic       = "static"
+	AuthWebIdentity  = "web-identity"
+	AuthInstanceRole = "instance-role"
+)
+
+func (o *S3Options) credentials(transport http.RoundTripper) (*credentials.Credentials, error) {
+	auth := cmp.Or(o.Auth, AuthStatic)
+	if auth != AuthStatic && o.CredentialsFile != "" {
+		return nil, errors.New("--s3-credentials needs --s3-auth static")
+	}
+	switch auth {
+	case AuthStatic:
+		keys, err := o.staticKeys()
+		return credentials.NewStaticV4(keys.id, keys.secret, keys.token), err
+	case AuthWebIdentity:
+		return o.webIdentity(&http.Client{Transport: transport})
+	case AuthInstanceRole:
+		if o.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "" { // the library would prefer it
+			return nil, errors.New("AWS_WEB_IDENTITY_TOKEN_FILE is set: unset it, or choose --s3-auth web-identity")
+		}
+		return credentials.New(&credentials.IAM{
+			Client: &http.Client{Transport: transport}, Endpoint: o.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT"),
+		}), nil
+	}
+	return nil, fmt.Errorf("--s3-auth must be %s, %s or %s", AuthStatic, AuthWebIdentity, AuthInstanceRole)
+}
+
+type staticKeys struct{ id, secret, token string }
+
+func (o *S3Options) staticKeys() (staticKeys, error) {
+	keys := staticKeys{o.Getenv("AWS_ACCESS_KEY_ID"), o.Getenv("AWS_SECRET_ACCESS_KEY"), o.Getenv("AWS_SESSION_TOKEN")}
+	file := o.CredentialsFile
+	if file == "" && keys.id == "" {
+		file = o.Getenv("AWS_SHARED_CREDENTIALS_FILE")
+	}
+	if file == "" {
+		if keys.id == "" || keys.secret == "" {
+			return keys, errors.New("no S3 credentials: pass --s3-credentials FILE, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+		}
+		return keys, nil
+	}
+	text, err := textfile.Read(file)
+	if err != nil {
+		return keys, err
+	}
+	if keys, err = parseCredentials(string(text), cmp.Or(o.Getenv("AWS_PROFILE"), "default")); err != nil {
+		return keys, fmt.Errorf("%s: %w", file, err)
+	}
+	return keys, nil
+}
+
+// parseCredentials reads one profile of an AWS credentials file. Unlike the library's parser it never runs a credential_process, and
+// its errors do not quote the file.
+func parseCredentials(text, profile string) (keys staticKeys, err error) {
+	fields := map[string]*string{"aws_access_key_id": &keys.id, "aws_secret_access_key": &keys.secret, "aws_session_token": &keys.token}
+	section := "default"
+	for i, line := range strings.Split(text, "\n") {
+		line = strings.TrimSpace(line)
+		name, value, isPair := strings.Cut(line, "=")
+		switch {
+		case line == "" || line[0] == '#' || line[0] == ';':
+		case line[0] == '[' && strings.Contains(line, "]"):
+			section = strings.TrimSpace(line[1:strings.Index(line, "]")])
+		case !isPair:
+			return keys, fmt.Errorf("line %d is neither [profile] nor name = value", i+1)
+		case section == profile:
+			words := strings.Fields(value) // a comment may follow
+			if field := fields[strings.ToLower(strings.TrimSpace(name))]; field != nil && len(words) > 0 {
+				*field = strings.Trim(words[0], `"'`)
+			}
+		}
+	}
+	if keys.id == "" || keys.secret == "" {
+		return keys, fmt.Errorf("profile %s lacks aws_access_key_id or aws_secret_access_key", profile)
+	}
+	return keys, nil
+}
+
+func (o *S3Options) webIdentity(client *http.Client) (*credentials.Credentials, error) {
+	endpoint, err := parseEndpoint("AWS_ENDPOINT_URL_STS", o.Getenv("AWS_ENDPOINT_URL_STS"))
+	if err != nil {
+		return nil, err
+	}
+	file := o.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE")
+	if file == "" {
+		return nil, errors.New("AWS_WEB_IDENTITY_TOKEN_FILE is not set")
+	}
+	return credentials.New(&credentials.STSWebIdentity{
+		Client: client, STSEndpoint: endpoint.String(), RoleARN: o.Getenv("AWS_ROLE_ARN"),
+		GetWebIDTokenExpiry: func() (*credentials.WebIdentityToken, error) { // read each time, because the token rotates
+			token, err := textfile.Read(file)
+			return &credentials.WebIdentityToken{Token: strings.TrimSpace(string(token))}, err
+		},
+	}), nil
+}

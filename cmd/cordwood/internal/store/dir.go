@@ -1,0 +1,142 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"io/fs"
+	"os"
+	"path"
+)
+
+// Backups hold clients' records, so only their owner may read them.
+const (
+	dirMode  fs.FileMode = 0o700
+	fileMode fs.FileMode = 0o600
+)
+
+// dir is a store in a directory. It works through os.Root, so that neither a key nor a symbolic link leads outside.
+type dir struct {
+	path   string
+	create bool
+}
+
+func (d dir) with(f func(*os.Root) error) error {
+	root, err := os.OpenRoot(d.path)
+	if d.create && errors.Is(err, fs.ErrNotExist) {
+		if err = os.MkdirAll(d.path, dirMode); err == nil {
+			err = syncAndClose(os.Open(path.Dir(path.Clean(d.path))))
+		}
+		if err == nil {
+			root, err = os.OpenRoot(d.path)
+		}
+	}
+	if err != nil {
+		return err
+	}
+	return errors.Join(f(root), root.Close())
+}
+
+func syncAndClose(f *os.File, err error) error {
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
+}
+
+// makeDir durably creates a directory and its parents.
+func makeDir(root *os.Root, name string) error {
+	if _, err := root.Stat(name); !errors.Is(err, fs.ErrNotExist) || name == "." {
+		return err
+	}
+	if err := makeDir(root, path.Dir(name)); err != nil {
+		return err
+	}
+	if err := root.Mkdir(name, dirMode); err != nil && !errors.Is(err, fs.ErrExist) {
+		return err
+	}
+	return syncAndClose(root.Open(path.Dir(name)))
+}
+
+func (d dir) Put(_ context.Context, key string, data []byte) error {
+	return d.with(func(root *os.Root) error {
+		if err := makeDir(root, path.Dir(key)); err != nil {
+			return err
+		}
+		partial := key + ".tmp"
+		f, err := root.OpenFile(partial, os.O_WRONLY|os.O_CREATE|os.O_EXCL, fileMode)
+		if err != nil {
+			return err
+		}
+		_, err = f.Write(data)
+		if err = errors.Join(err, syncAndClose(f, nil)); err == nil {
+			err = root.Rename(partial, key)
+		}
+		if err != nil {
+			return errors.Join(err, root.Remove(partial))
+		}
+		return syncAndClose(root.Open(path.Dir(key)))
+	})
+}
+
+func (d dir) Get(_ context.Context, key string, limit int64) (data []byte, err error) {
+	err = d.with(func(root *os.Root) error {
+		f, err := root.Open(key)
+		if err != nil {
+			return err
+		}
+		info, err := f.Stat()
+		if err == nil {
+			data, err = readObject(f, info.Size(), limit)
+		}
+		return errors.Join(err, f.Close())
+	})
+	return data, err
+}
+
+func (d dir) List(_ context.Context, name string) (entries []Entry, err error) {
+	err = d.with(func(root *os.Root) error {
+		return fs.WalkDir(root.FS(), name, func(key string, e fs.DirEntry, err error) error {
+			var info fs.FileInfo
+			if err == nil && !e.IsDir() {
+				if info, err = e.Info(); err == nil {
+					entries = append(entries, Entry{key, info.Size(), info.ModTime()})
+				}
+			}
+			if errors.Is(err, fs.ErrNotExist) { // possibly deleted during the walk
+				return nil
+			}
+			return err
+		})
+	})
+	return entries, err
+}
+
+func (d dir) Dirs(context.Context) (names []string, err error) {
+	err = d.with(func(root *os.Root) error {
+		entries, err := fs.ReadDir(root.FS(), ".")
+		for _, e := range entries {
+			if e.IsDir() {
+				names = append(names, e.Name())
+			}
+		}
+		return err
+	})
+	return names, err
+}
+
+// Delete is durable, because callers rely on the order of their deletions. It also removes directories that become empty.
+func (d dir) Delete(_ context.Context, key string) error {
+	return d.with(func(root *os.Root) error {
+		err := root.Remove(key)
+		if err == nil {
+			err = syncAndClose(root.Open(path.Dir(key)))
+		}
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		for name := path.Dir(key); name != "." && root.Remove(name) == nil; {
+			name = path.Dir(name)
+		}
+		return nil
+	})
+}

@@ -1,0 +1,154 @@
+package store
+
+import (
+	"bytes"
+	"cmp"
+	"context"
+	"crypto/x509"
+	"errors"
+	"fmt"
+	"io/fs"
+	"net/http"
+	"net/url"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/s3utils"
+
+	"cordwood/configs/textfile"
+)
+
+// S3Options says where the S3 service is and how to authenticate. Empty fields are taken from AWS's environment variables.
+type S3Options struct {
+	Endpoint        string // URL; there is no default
+	Region          string // empty: the service is asked
+	CAFile          string
+	Auth            string // AuthStatic if empty
+	CredentialsFile string
+	Getenv          func(name string) string
+}
+
+type s3 struct {
+	client *minio.Core
+	bucket string
+	prefix string // empty, or ends with a slash
+}
+
+// openS3 opens bucket/prefix.
+func openS3(location string, opt S3Options) (*s3, error) {
+	bucket, prefix, _ := strings.Cut(location, "/")
+	prefix = strings.Trim(prefix, "/")
+	if s3utils.CheckValidBucketNameStrict(bucket) != nil || prefix != "" && !fs.ValidPath(prefix) || strings.ContainsAny(prefix, "?@") {
+		return nil, errors.New("write s3://bucket/prefix, with a valid bucket name and without credentials or parameters")
+	}
+	if prefix != "" {
+		prefix += "/"
+	}
+	endpoint, err := parseEndpoint("the S3 endpoint (--s3-endpoint or AWS_ENDPOINT_URL_S3)",
+		cmp.Or(opt.Endpoint, opt.Getenv("AWS_ENDPOINT_URL_S3"), opt.Getenv("AWS_ENDPOINT_URL")))
+	if err != nil {
+		return nil, err
+	}
+	transport, err := newTransport(cmp.Or(opt.CAFile, opt.Getenv("AWS_CA_BUNDLE")))
+	if err != nil {
+		return nil, err
+	}
+	creds, err := opt.credentials(transport)
+	if err != nil {
+		return nil, err
+	}
+	client, err := minio.NewCore(endpoint.Host, &minio.Options{
+		Creds: creds, Secure: endpoint.Scheme == "https", Region: cmp.Or(opt.Region, opt.Getenv("AWS_REGION")), Transport: transport,
+	})
+	return &s3{client, bucket, prefix}, err
+}
+
+// parseEndpoint does not repeat a bad value, which may hold credentials.
+func parseEndpoint(what, value string) (*url.URL, error) {
+	if value == "" {
+		return nil, fmt.Errorf("%s is not set", what)
+	}
+	u, err := url.Parse(value)
+	if err != nil || u.Scheme != "http" && u.Scheme != "https" || u.Host == "" || u.User != nil || strings.Trim(u.Path, "/")+u.RawQuery != "" {
+		return nil, fmt.Errorf("%s must be http://host:port or https://host:port", what)
+	}
+	return u, nil
+}
+
+func newTransport(caFile string) (*http.Transport, error) {
+	transport, err := minio.DefaultTransport(true)
+	if err != nil || caFile == "" {
+		return transport, err
+	}
+	pem, err := textfile.Read(caFile)
+	if err != nil {
+		return nil, err
+	}
+	transport.TLSClientConfig.RootCAs = x509.NewCertPool()
+	if !transport.TLSClientConfig.RootCAs.AppendCertsFromPEM(pem) {
+		return nil, fmt.Errorf("%s holds no PEM certificate", caFile)
+	}
+	return transport, nil
+}
+
+// explain adds S3's error code, and maps it to the errors of a file system.
+func (s *s3) explain(err error) error {
+	var response minio.ErrorResponse
+	switch {
+	case !errors.As(err, &response):
+		return err
+	case response.Code == "NoSuchKey":
+		return fs.ErrNotExist
+	case response.Code == "NoSuchBucket":
+		return fmt.Errorf("bucket %s does not exist", s.bucket)
+	case response.StatusCode == http.StatusForbidden, response.StatusCode == http.StatusUnauthorized:
+		return fmt.Errorf("%w: %s: check the S3 credentials and their policy", fs.ErrPermission, response.Code)
+	}
+	return fmt.Errorf("%s: %w", response.Code, err)
+}
+
+// Put sends one request, whose Content-MD5 the service checks.
+func (s *s3) Put(ctx context.Context, key string, data []byte) error {
+	_, err := s.client.Client.PutObject(ctx, s.bucket, s.prefix+key, bytes.NewReader(data), int64(len(data)),
+		minio.PutObjectOptions{SendContentMd5: true, DisableMultipart: true, DisableContentSha256: true})
+	return s.explain(err)
+}
+
+func (s *s3) Get(ctx context.Context, key string, limit int64) ([]byte, error) {
+	body, info, _, err := s.client.GetObject(ctx, s.bucket, s.prefix+key, minio.GetObjectOptions{})
+	if err != nil {
+		return nil, s.explain(err)
+	}
+	data, err := readObject(body, info.Size, limit)
+	return data, errors.Join(err, body.Close())
+}
+
+func (s *s3) List(ctx context.Context, dir string) ([]Entry, error) {
+	return s.list(ctx, dir+"/", true)
+}
+
+func (s *s3) Dirs(ctx context.Context) (names []string, err error) {
+	entries, err := s.list(ctx, "", false)
+	for _, e := range entries {
+		if name, ok := strings.CutSuffix(e.Key, "/"); ok {
+			names = append(names, name)
+		}
+	}
+	return names, err
+}
+
+func (s *s3) list(ctx context.Context, prefix string, recursive bool) (entries []Entry, err error) {
+	for o := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: recursive}) {
+		if o.Err != nil {
+			return nil, s.explain(o.Err)
+		}
+		if !recursive || !strings.HasSuffix(o.Key, "/") { // some tools store an empty object for each directory
+			entries = append(entries, Entry{strings.TrimPrefix(o.Key, s.prefix), o.Size, o.LastModified})
+		}
+	}
+	return entries, ctx.Err() // a canceled listing ends without an error
+}
+
+func (s *s3) Delete(ctx context.Context, key string) error {
+	return s.explain(s.client.RemoveObject(ctx, s.bucket, s.prefix+key, minio.RemoveObjectOptions{}))
+}

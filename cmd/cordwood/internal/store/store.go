@@ -1,0 +1,141 @@
+// Package store keeps immutable objects in a directory or in an S3 bucket. Keys are relative paths with slashes. Nothing relies on
+// conditional writes, which not every S3 implementation honours: writers choose unique keys.
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"strings"
+	"time"
+)
+
+// Errors that callers branch on. A missing object is fs.ErrNotExist, and a lack of permission fs.ErrPermission.
+var (
+	ErrOptions  = errors.New("invalid store")
+	ErrTimeout  = errors.New("the store did not respond")
+	ErrTooLarge = errors.New("the object is larger than expected")
+)
+
+// Entry describes one object.
+type Entry struct {
+	Key      string
+	Size     int64
+	Modified time.Time
+}
+
+// Store is safe for concurrent use.
+type Store interface {
+	// Put writes an object atomically and durably. After an error it may still read data.
+	Put(ctx context.Context, key string, data []byte) error
+	// Get reads an object of at most limit bytes.
+	Get(ctx context.Context, key string, limit int64) ([]byte, error)
+	// List returns the objects below a directory, at any depth. A missing directory is empty.
+	List(ctx context.Context, dir string) ([]Entry, error)
+	// Dirs returns the names of the top-level directories.
+	Dirs(ctx context.Context) ([]string, error)
+	// Delete removes an object, if it exists.
+	Delete(ctx context.Context, key string) error
+}
+
+// Options configures Open.
+type Options struct {
+	Create  bool          // create a missing directory; a bucket must exist
+	Timeout time.Duration // of one call
+	S3      S3Options
+}
+
+// Open returns the store at a directory or at s3://bucket/prefix. It makes no request.
+func Open(location string, opt Options) (Store, error) {
+	scheme, rest, isURL := strings.Cut(location, "://")
+	switch {
+	case location == "":
+		return nil, fmt.Errorf("%w: the location is empty", ErrOptions)
+	case !isURL:
+		return WithTimeout(dir{location, opt.Create}, opt.Timeout), nil
+	case scheme != "s3": // the URL is not repeated, because it may hold credentials
+		return nil, fmt.Errorf("%w: the location must be a directory or s3://bucket/prefix", ErrOptions)
+	}
+	s, err := openS3(rest, opt.S3)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
+	}
+	return WithTimeout(s, opt.Timeout), nil
+}
+
+// WithTimeout limits each call of s, and adds the operation and the key to its errors.
+func WithTimeout(s Store, timeout time.Duration) Store { return limited{s, timeout} }
+
+type limited struct {
+	store   Store
+	timeout time.Duration
+}
+
+// within abandons a call that ignores its context, as one to a hung network file system does.
+func within[T any](ctx context.Context, l limited, op string, call func(context.Context) (T, error)) (T, error) {
+	ctx, cancel := context.WithTimeoutCause(ctx, l.timeout, fmt.Errorf("%w within %s", ErrTimeout, l.timeout))
+	defer cancel()
+	type result struct {
+		value T
+		err   error
+	}
+	done := make(chan result, 1)
+	go func() {
+		value, err := call(ctx)
+		done <- result{value, err}
+	}()
+	var r result
+	select {
+	case r = <-done:
+	case <-ctx.Done():
+		r.err = ctx.Err()
+	}
+	if r.err == nil {
+		return r.value, nil
+	}
+	if ctx.Err() != nil {
+		r.err = context.Cause(ctx)
+	}
+	return r.value, fmt.Errorf("%s: %w", op, r.err)
+}
+
+// change is within for a call on one object that has no result.
+func (l limited) change(ctx context.Context, verb, key string, call func(context.Context) error) error {
+	if !fs.ValidPath(key) {
+		return fmt.Errorf("%s %q: %w", verb, key, fs.ErrInvalid)
+	}
+	_, err := within(ctx, l, verb+" "+key, func(ctx context.Context) (struct{}, error) { return struct{}{}, call(ctx) })
+	return err
+}
+
+func (l limited) Put(ctx context.Context, key string, data []byte) error {
+	return l.change(ctx, "write", key, func(ctx context.Context) error { return l.store.Put(ctx, key, data) })
+}
+
+func (l limited) Delete(ctx context.Context, key string) error {
+	return l.change(ctx, "delete", key, func(ctx context.Context) error { return l.store.Delete(ctx, key) })
+}
+
+func (l limited) Get(ctx context.Context, key string, limit int64) ([]byte, error) {
+	return within(ctx, l, "read "+key, func(ctx context.Context) ([]byte, error) { return l.store.Get(ctx, key, limit) })
+}
+
+func (l limited) List(ctx context.Context, dir string) ([]Entry, error) {
+	return within(ctx, l, "list "+dir, func(ctx context.Context) ([]Entry, error) { return l.store.List(ctx, dir) })
+}
+
+func (l limited) Dirs(ctx context.Context) ([]string, error) {
+	return within(ctx, l, "list the store", l.store.Dirs)
+}
+
+// readObject reads an object whose size the store has reported.
+func readObject(r io.Reader, size, limit int64) ([]byte, error) {
+	if size < 0 || size > limit {
+		return nil, fmt.Errorf("%w: %d bytes, at most %d", ErrTooLarge, size, limit)
+	}
+	data := make([]byte, size)
+	_, err := io.ReadFull(r, data)
+	return data, err
+}
