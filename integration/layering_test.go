@@ -74,8 +74,10 @@ var rules = []rule{
 	{"configs", "", "every part gets its settings as plain values"},
 
 	{"cmd/cordwood/internal/store", "", "it stores objects without interpreting them"},
-	{"cmd/cordwood/internal/logcopy", "transport/client transport/dialect fsm/metadata fsm/partition logstore/record",
-		"it copies between clusters as a client, and does not know what a backup is"},
+	{"cmd/cordwood/internal/logcopy", "transport/client transport/dialect fsm/access fsm/metadata fsm/partition logstore/record",
+		"it copies between clusters as a client, and does not know what a backup or a mirror is"},
+	{"cmd/cordwood/internal/mirror", "cmd/cordwood/internal/logcopy transport/client fsm/access fsm/metadata logstore/record",
+		"the copier is a client of both clusters"},
 	{"cmd/cordwood/internal/backup", "cmd/cordwood/internal/ transport/client fsm/access fsm/metadata logstore/record",
 		"it reads and writes clusters as a client"},
 	{"cmd/", "cmd/cordwood/internal/ " +

@@ -14,17 +14,10 @@ import (
 	"cordwood/cmd/cordwood/internal/backup"
 	"cordwood/cmd/cordwood/internal/logcopy"
 	"cordwood/cmd/cordwood/internal/store"
-	"cordwood/configs"
 	"cordwood/fsm/metadata"
-	"cordwood/transport/client"
 )
 
-const (
-	// copyTimeout replaces the default of --timeout for the requests of a copy, which should outlast a failover.
-	copyTimeout          = time.Minute
-	copyProgressInterval = 5 * time.Second
-	maxParallel          = 64
-)
+const maxParallel = 64
 
 // backupFlags are the flags that the backup commands share.
 type backupFlags struct {
@@ -58,13 +51,6 @@ func (f *backupFlags) copies(cmd *cobra.Command) *cobra.Command {
 // runBackupJob opens the store, reports progress while run works, and prints its result. run may return both a result and an error.
 func (a *app) runBackupJob(ctx context.Context, f *backupFlags, location string, run func(*backup.Job) (view, error)) error {
 	job := &backup.Job{Meter: new(logcopy.Meter), Parallel: f.parallel}
-	if f.rate != "" {
-		rate, err := configs.ParseByteSize(strings.TrimSuffix(f.rate, "/s"))
-		if err != nil {
-			return usage("--rate: " + err.Error())
-		}
-		job.Meter.Rate = rate.Int64()
-	}
 	switch {
 	case f.parallel < 1 || f.parallel > maxParallel:
 		return usage(fmt.Sprintf("--parallel must be from 1 to %d", maxParallel))
@@ -74,6 +60,9 @@ func (a *app) runBackupJob(ctx context.Context, f *backupFlags, location string,
 		return usage("backup commands do not support --watch")
 	}
 	var err error
+	if job.Meter.Rate, err = byteRate(f.rate); err != nil {
+		return err
+	}
 	f.store.S3.Getenv = a.variable
 	if job.Store, err = store.Open(location, f.store); err != nil {
 		return backupFailure(err)
@@ -83,40 +72,6 @@ func (a *app) runBackupJob(ctx context.Context, f *backupFlags, location string,
 		v, err := run(job)
 		return v, backupFailure(err)
 	})
-}
-
-// reportProgress prints a line at intervals until stop is called.
-func (a *app) reportProgress(ctx context.Context, m *logcopy.Meter) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for client.Pause(ctx, copyProgressInterval) {
-			if p := m.Progress(); p.Fraction > 0 {
-				a.note("%s: %.0f%%, %s, about %s left", p.Phase, 100*p.Fraction, client.Bytes(p.Bytes), p.Left.Round(time.Second))
-			} else if p.Phase != "" {
-				a.note("%s", p.Phase)
-			}
-		}
-	}()
-	return func() {
-		cancel()
-		<-done
-	}
-}
-
-// withCopyConn runs fn with a connection that has no overall time limit.
-func (a *app) withCopyConn(ctx context.Context, fn func(*logcopy.Conn) (view, error)) (view, error) {
-	c, err := a.connect(ctx)
-	if err != nil {
-		return nil, err
-	}
-	defer c.Close()
-	timeout := copyTimeout
-	if a.given("timeout") {
-		timeout = a.timeout
-	}
-	return fn(logcopy.NewConn(c, timeout))
 }
 
 // backupFailure adds the exit code and a hint to an error.
@@ -150,21 +105,6 @@ func backupFailure(err error) error {
 		f.hint = "the new topics stay read-only: repeat the command to continue, or delete them"
 	}
 	return f
-}
-
-func topicSelection(pattern string) (backup.Selection, error) {
-	s, err := backup.NewSelection(pattern)
-	if err != nil {
-		return s, usage("--topics takes a regular expression, such as 'orders.*': " + err.Error())
-	}
-	return s, nil
-}
-
-// warnings prints what a backup command wants to point out.
-func (a *app) warnings(prefix string, lines []string) {
-	for _, line := range lines {
-		a.note("%s%s", prefix, line)
-	}
 }
 
 // optionalID returns the backup id that may follow the location.

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"fmt"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -27,23 +26,8 @@ func (f *restoreFlags) parse() (err error) {
 	if f.Configs, err = keyValueMap("-c", f.configs); err != nil {
 		return err
 	}
-	if f.ACLs = backup.ACLScope(f.acls); f.ACLs != backup.ACLsSelected && f.ACLs != backup.ACLsAll && f.ACLs != backup.ACLsNone {
-		return usage("--acls must be selected, all or none")
-	}
-	return nil
-}
-
-// keyValueMap reads key=value arguments whose keys must differ.
-func keyValueMap(flag string, args []string) (map[string]string, error) {
-	pairs, err := keyValues(flag, args)
-	values := map[string]string{}
-	for _, p := range pairs {
-		if _, twice := values[p.Name]; twice {
-			return nil, usage(fmt.Sprintf("%s names %s twice", flag, p.Name))
-		}
-		values[p.Name] = p.Value
-	}
-	return values, err
+	f.ACLs, err = aclScope(f.acls)
+	return err
 }
 
 func newBackupRestore(a *app, shared *backupFlags) *cobra.Command {
@@ -78,7 +62,7 @@ func newBackupRestore(a *app, shared *backupFlags) *cobra.Command {
 	flags.StringArrayVarP(&f.configs, "config", "c", nil, "Override a config of every restored topic, KEY=VALUE; repeatable")
 	flags.Int16VarP(&f.Replication, "replication", "r", 0, "Replication factor (default: that of the source)")
 	flags.BoolVar(&f.AllowExpired, "allow-expired", false, "Restore records older than retention.ms, although retention will delete them")
-	flags.StringVar(&f.acls, "acls", string(backup.ACLsSelected), "ACLs to restore: selected (of the restored topics and groups), all or none")
+	flags.StringVar(&f.acls, "acls", string(logcopy.ACLsSelected), "ACLs to restore: selected (of the restored topics and groups), all or none")
 	flags.BoolVar(&f.Quotas, "quotas", false, "Also restore client quotas, replacing values that are set")
 	return shared.copies(cmd)
 }

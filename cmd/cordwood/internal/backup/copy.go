@@ -79,7 +79,7 @@ func (c *creation) copyRecords(ctx context.Context) error {
 		}
 	}
 	c.Meter.Begin("copying", total)
-	return each(ctx, c.Parallel, copies, func(ctx context.Context, p *partitionCopy) error { return p.runUnlessGone(ctx) })
+	return logcopy.Each(ctx, c.Parallel, copies, func(ctx context.Context, p *partitionCopy) error { return p.runUnlessGone(ctx) })
 }
 
 // reusable returns what the previous backup has of a partition from its log start offset on. Compacted topics are always copied again,

@@ -19,7 +19,7 @@ import (
 
 // CreateOptions configures Create.
 type CreateOptions struct {
-	Topics     Selection
+	Topics     logcopy.Selection
 	Full       bool
 	SkipAccess bool          // leave out ACLs and quotas
 	TxnWait    time.Duration // for the transactions that are open at the start
@@ -38,7 +38,7 @@ const cleanupTimeout = 20 * time.Second
 func (j *Job) Create(ctx context.Context, source *logcopy.Conn, opt CreateOptions) (*Created, error) {
 	started := time.Now().UTC()
 	c := &creation{Job: j, source: source, opt: opt, gone: map[string]bool{},
-		m: &manifest{Format: format, ID: newID(started), Started: started, Selection: opt.Topics.pattern}}
+		m: &manifest{Format: format, ID: newID(started), Started: started, Selection: opt.Topics.String()}}
 	c.m.Full = c.m.ID
 	j.Meter.Begin("reading the cluster's metadata", 0)
 	if err := c.describe(ctx); err != nil {
@@ -62,11 +62,11 @@ func (j *Job) Create(ctx context.Context, source *logcopy.Conn, opt CreateOption
 
 // describe reads everything but the records. Group offsets come before the end offsets, so that no group is ahead of the backup.
 func (c *creation) describe(ctx context.Context) (err error) {
-	offsets, err := c.source.GroupOffsets(ctx, c.opt.Topics.matches, c.opt.TxnWait)
+	offsets, err := c.source.GroupOffsets(ctx, c.opt.Topics.Matches, c.opt.TxnWait)
 	if err != nil {
 		return err
 	}
-	if c.m.ClusterID, c.topics, err = c.source.Topics(ctx, c.opt.Topics.matches); err != nil {
+	if c.m.ClusterID, c.topics, err = c.source.Topics(ctx, c.opt.Topics.Matches); err != nil {
 		return err
 	}
 	if len(c.topics) == 0 {
@@ -142,7 +142,7 @@ func (c *creation) findBase(ctx context.Context) error {
 // dropDeletedTopics removes the topics that were deleted during the backup. Offsets and configs are read by name, so those of a
 // re-created topic may belong to either.
 func (c *creation) dropDeletedTopics(ctx context.Context) error {
-	clusterID, topics, err := c.source.Topics(ctx, c.opt.Topics.matches)
+	clusterID, topics, err := c.source.Topics(ctx, c.opt.Topics.Matches)
 	if err != nil {
 		return err
 	}

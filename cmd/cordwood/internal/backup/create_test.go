@@ -279,7 +279,7 @@ func TestHungStore(t *testing.T) {
 func TestPruneCountsEachSeriesAndChecksWhatItKeeps(t *testing.T) {
 	w := newWorld(t)
 	w.produce("t", "a")
-	only, err := NewSelection("t")
+	only, err := logcopy.NewSelection("t")
 	require.NoError(t, err)
 	other, err := w.Create(t.Context(), w.conn, CreateOptions{Topics: only})
 	require.NoError(t, err)

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
-	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -137,20 +136,3 @@ func (c *Catalog) base(of series) (base Summary, found bool) {
 	}
 	return base, found
 }
-
-// Selection is a regular expression that matches whole topic names. The zero value selects all topics.
-type Selection struct {
-	pattern string
-	re      *regexp.Regexp
-}
-
-// NewSelection compiles a pattern. An empty one selects all topics.
-func NewSelection(pattern string) (Selection, error) {
-	if _, err := regexp.Compile(pattern); err != nil || pattern == "" {
-		return Selection{}, err
-	}
-	re, err := regexp.Compile(`^(?:` + pattern + `)$`)
-	return Selection{pattern, re}, err
-}
-
-func (s Selection) matches(name string) bool { return s.re == nil || s.re.MatchString(name) }

@@ -18,6 +18,7 @@ import (
 	"strings"
 	"time"
 
+	"cordwood/cmd/cordwood/internal/logcopy"
 	"cordwood/cmd/cordwood/internal/store"
 	"cordwood/fsm/access"
 	"cordwood/fsm/metadata"
@@ -39,7 +40,7 @@ var (
 	ErrNoBackup = errors.New("no such backup")
 	ErrDamaged  = errors.New("the backup is damaged")
 	ErrNewer    = errors.New("the backup was written by a newer version of Cordwood")
-	ErrRefused  = errors.New("refused")
+	ErrRefused  = logcopy.ErrRefused
 )
 
 // manifest lists the whole content of one backup, including the objects that it shares with earlier ones.

@@ -6,6 +6,7 @@ import (
 	"slices"
 	"time"
 
+	"cordwood/cmd/cordwood/internal/logcopy"
 	"cordwood/cmd/cordwood/internal/store"
 )
 
@@ -136,5 +137,5 @@ func deleteDir(ctx context.Context, s store.Store, dir string) error {
 	if err != nil {
 		return err
 	}
-	return each(ctx, concurrentDeletes, entries, func(ctx context.Context, e store.Entry) error { return s.Delete(ctx, e.Key) })
+	return logcopy.Each(ctx, concurrentDeletes, entries, func(ctx context.Context, e store.Entry) error { return s.Delete(ctx, e.Key) })
 }

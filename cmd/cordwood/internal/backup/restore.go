@@ -21,12 +21,12 @@ const maxRewinds = 3
 // RestoreOptions configures Restore.
 type RestoreOptions struct {
 	ID           string // empty: the newest backup
-	Topics       Selection
+	Topics       logcopy.Selection
 	Rename       map[string]string
 	Configs      map[string]string // override those of every topic
 	Replication  int16             // 0: that of the source
 	AllowExpired bool              // restore records that retention will delete
-	ACLs         ACLScope
+	ACLs         logcopy.ACLScope
 	Quotas       bool
 }
 
@@ -79,7 +79,7 @@ func (j *Job) Restore(ctx context.Context, target *logcopy.Conn, opt RestoreOpti
 		return nil, err
 	}
 	j.Meter.Begin("creating topics", 0)
-	if err := each(ctx, j.Parallel, missing, target.CreateImport); err != nil {
+	if err := logcopy.Each(ctx, j.Parallel, missing, target.CreateImport); err != nil {
 		return nil, err
 	}
 	claimed, err := target.Claim(ctx, r.owners())
@@ -115,7 +115,7 @@ func (r *restoration) restoreClaimed(ctx context.Context, claimed map[string]met
 	}
 	phase := func(name string, total int64, step func(*partitionImport, context.Context) error) error {
 		r.Meter.Begin(name, total)
-		return each(ctx, r.Parallel, partitions, func(ctx context.Context, p *partitionImport) error {
+		return logcopy.Each(ctx, r.Parallel, partitions, func(ctx context.Context, p *partitionImport) error {
 			if err := step(p, ctx); err != nil {
 				return fmt.Errorf("%s: %w", p.id, err)
 			}
@@ -158,7 +158,7 @@ func (r *restoration) commitOffsets(ctx context.Context, claimed map[string]meta
 		})
 	}
 	groups := map[string]bool{}
-	err := each(ctx, r.Parallel, commits, func(ctx context.Context, offsets []logcopy.GroupOffset) error {
+	err := logcopy.Each(ctx, r.Parallel, commits, func(ctx context.Context, offsets []logcopy.GroupOffset) error {
 		first := offsets[0]
 		skipped, err := r.target.CommitImported(ctx, claimed[first.Topic], offsets)
 		r.mu.Lock()

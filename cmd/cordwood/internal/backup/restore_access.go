@@ -2,25 +2,13 @@ package backup
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"slices"
-	"strings"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/cmd/cordwood/internal/logcopy"
 	"cordwood/fsm/access"
-)
-
-// ACLScope selects the ACLs to restore.
-type ACLScope string
-
-// The scopes.
-const (
-	ACLsSelected ACLScope = "selected" // those that name a restored topic or group
-	ACLsAll      ACLScope = "all"
-	ACLsNone     ACLScope = "none"
 )
 
 const aclsPerRequest = 500
@@ -35,55 +23,26 @@ func (r *restoration) planAccess(ctx context.Context) ([]access.Rule, error) {
 			return nil, fmt.Errorf("%w: %w", ErrRefused, err)
 		}
 	}
-	if len(r.m.ACLs) == 0 || r.opt.ACLs == ACLsNone {
+	if len(r.m.ACLs) == 0 || r.opt.ACLs == logcopy.ACLsNone {
 		return nil, nil
 	}
-	target, err := r.target.Authorizer(ctx)
-	if errors.Is(err, kerr.SecurityDisabled) || err == nil && target.Mode != "enforce" {
-		err = fmt.Errorf("%w: the source had ACLs, and this cluster does not enforce any: set access.mode to enforce, or pass --acls none",
-			ErrRefused)
-	}
-	if err != nil {
+	if err := r.target.CheckEnforcesACLs(ctx); err != nil {
 		return nil, err
 	}
 	return r.selectACLs()
 }
 
-// selectACLs never returns an ALLOW without the DENYs that limit it. A prefixed or wildcard DENY would reach other resources of the
-// target and miss a renamed topic, so it is narrowed to the restored ones.
-func (r *restoration) selectACLs() (selected []access.Rule, err error) {
-	names := map[kmsg.ACLResourceType]map[string]string{kmsg.ACLResourceTypeTopic: {}, kmsg.ACLResourceTypeGroup: {}} // old to new
+func (r *restoration) selectACLs() ([]access.Rule, error) {
+	topics, groups := map[string]string{}, []string{}
 	for _, t := range r.m.Topics {
-		names[kmsg.ACLResourceTypeTopic][t.Name] = r.newName(t.Name)
+		topics[t.Name] = r.newName(t.Name)
 	}
 	for _, o := range r.m.Offsets {
-		names[kmsg.ACLResourceTypeGroup][o.Group] = o.Group
+		groups = append(groups, o.Group)
 	}
-	for _, acl := range r.m.ACLs {
-		deny, before := acl.Permission == kmsg.ACLPermissionTypeDeny, len(selected)
-		prefixed := acl.Pattern == kmsg.ACLResourcePatternTypePrefixed
-		for from, to := range names[acl.Kind] {
-			broad := prefixed && strings.HasPrefix(from, acl.Name) || !prefixed && acl.Name == access.AnyName
-			if !prefixed && acl.Name == from || deny && broad && (r.opt.ACLs != ACLsAll || from != to) {
-				literal := acl
-				literal.Name, literal.Pattern = to, kmsg.ACLResourcePatternTypeLiteral
-				selected = append(selected, literal)
-			}
-		}
-		if r.opt.ACLs == ACLsAll {
-			selected = append(selected, acl)
-		}
-		if len(selected) == before {
-			r.warn("ACL %s is not restored without --acls all", acl)
-		} else if err := acl.Check(); err != nil && deny {
-			return nil, fmt.Errorf("%w: ACL %s cannot be restored: %w", ErrRefused, acl, err)
-		} else if err != nil {
-			r.warn("ACL %s is not restored: %v", acl, err)
-			selected = selected[:before]
-		}
-	}
-	slices.SortFunc(selected, access.Compare)
-	return slices.Compact(selected), nil
+	selected, omitted, err := r.opt.ACLs.Select(r.m.ACLs, topics, groups)
+	r.result.Warnings = append(r.result.Warnings, omitted...)
+	return selected, err
 }
 
 // restoreAccess creates the DENYs before the ALLOWs, and then the quotas.

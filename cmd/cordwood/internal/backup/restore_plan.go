@@ -51,8 +51,8 @@ func (r *restoration) selectTopics() error {
 	for _, what := range r.m.Omitted {
 		r.warn("the backup lacks %s", what)
 	}
-	r.m.Topics = slices.DeleteFunc(r.m.Topics, func(t topic) bool { return !r.opt.Topics.matches(t.Name) })
-	r.m.Offsets = slices.DeleteFunc(r.m.Offsets, func(o groupOffset) bool { return !r.opt.Topics.matches(o.Topic) })
+	r.m.Topics = slices.DeleteFunc(r.m.Topics, func(t topic) bool { return !r.opt.Topics.Matches(t.Name) })
+	r.m.Offsets = slices.DeleteFunc(r.m.Offsets, func(o groupOffset) bool { return !r.opt.Topics.Matches(o.Topic) })
 	if len(r.m.Topics) == 0 {
 		return fmt.Errorf("%w: no topic of backup %s is selected", ErrRefused, r.m.ID)
 	}
@@ -125,23 +125,9 @@ func (r *restoration) planTopics(ctx context.Context) (missing []logcopy.NewImpo
 
 // configsOf returns the configs that give a topic its effective values in a cluster with other defaults.
 func (r *restoration) configsOf(t *topic, defaults map[string]string) map[string]string {
-	configs := map[string]string{}
-	for name, value := range t.Configs {
-		setting, known := metadata.LookupSetting(name)
-		explicit := slices.Contains(t.Overrides, name)
-		switch {
-		case name == metadata.SettingLeaderThrottled || name == metadata.SettingFollowerThrottled: // they name the source's nodes
-		case !known || !setting.Honoured:
-			if explicit {
-				r.warn("%s: %s=%s is not restored, because it has no effect in Cordwood", t.Name, name, value)
-			}
-		case explicit:
-			configs[name] = value
-		case name == metadata.SettingMinISR || name == metadata.SettingUncleanElection || name == metadata.SettingRecovery:
-			// These defaults belong to the cluster.
-		case value != defaults[name]:
-			configs[name] = value
-		}
+	configs, ignored := logcopy.Configs{Values: t.Configs, Overrides: t.Overrides}.Portable(defaults)
+	for _, name := range ignored {
+		r.warn("%s: %s=%s is not restored, because it has no effect in Cordwood", t.Name, name, t.Configs[name])
 	}
 	maps.Copy(configs, r.opt.Configs)
 	return configs

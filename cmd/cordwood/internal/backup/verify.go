@@ -6,6 +6,7 @@ import (
 	"slices"
 	"sync"
 
+	"cordwood/cmd/cordwood/internal/logcopy"
 	"cordwood/logstore/record"
 )
 
@@ -78,7 +79,7 @@ func (j *Job) verifyObjects(ctx context.Context, m *manifest, intact map[object]
 		return done
 	})
 	var mu sync.Mutex
-	return each(ctx, j.Parallel, unread, func(ctx context.Context, o objectRef) error {
+	return logcopy.Each(ctx, j.Parallel, unread, func(ctx context.Context, o objectRef) error {
 		chunk, err := o.read(ctx, j.Store)
 		if err != nil && !errors.Is(err, ErrDamaged) {
 			return err

@@ -10,6 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/cmd/cordwood/internal/logcopy"
 	"cordwood/cmd/cordwood/internal/store"
 	"cordwood/fsm/access"
 	"cordwood/logstore/record"
@@ -166,13 +167,13 @@ func TestAllowIsNeverRestoredWithoutItsDenies(t *testing.T) {
 	const literal, prefixed = kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLResourcePatternTypePrefixed
 	source := []access.Rule{acl(allow, "pay", literal), acl(deny, "pa", prefixed), acl(allow, "*", literal), acl(deny, "other", literal)}
 	renamed := []access.Rule{acl(allow, "old", literal), acl(deny, "old", literal)}
-	for scope, want := range map[ACLScope][]access.Rule{ACLsSelected: renamed, ACLsAll: slices.Concat(source, renamed)} {
+	for scope, want := range map[logcopy.ACLScope][]access.Rule{logcopy.ACLsSelected: renamed, logcopy.ACLsAll: slices.Concat(source, renamed)} {
 		r := restoration{m: &manifest{Topics: []topic{{Name: "pay"}}, ACLs: source},
 			opt: RestoreOptions{ACLs: scope, Rename: map[string]string{"pay": "old"}}}
 		got, err := r.selectACLs()
 		require.NoError(t, err)
 		require.ElementsMatch(t, want, got)
-		require.Equal(t, scope == ACLsSelected, len(r.result.Warnings) == 2)
+		require.Equal(t, scope == logcopy.ACLsSelected, len(r.result.Warnings) == 2)
 	}
 }
 

@@ -27,6 +27,9 @@ const (
 	goneAfter = 3 * time.Second
 )
 
+// ErrRefused means that a check has failed before anything was changed.
+var ErrRefused = errors.New("refused")
+
 // ErrTopicGone means that a topic was deleted or re-created.
 var ErrTopicGone = errors.New("the topic was deleted or re-created")
 

@@ -62,31 +62,6 @@ func (c *Conn) Topics(ctx context.Context, selects func(name string) bool) (clus
 	return clusterID, topics, err
 }
 
-// Configs are the configs of a topic.
-type Configs struct {
-	Values    map[string]string // effective; sensitive ones are left out
-	Overrides []string          // names of those that are set on the topic, sorted
-}
-
-// Configs returns the configs of topics, by name.
-func (c *Conn) Configs(ctx context.Context, names []string) (map[string]Configs, error) {
-	all := map[string]Configs{}
-	return all, c.describeTopics(ctx, names, func(r *kmsg.DescribeConfigsResponseResource) error {
-		configs := Configs{Values: map[string]string{}}
-		for _, x := range r.Configs {
-			if x.Value == nil || x.IsSensitive {
-				continue
-			}
-			if configs.Values[x.Name] = *x.Value; x.Source == kmsg.ConfigSourceDynamicTopicConfig {
-				configs.Overrides = append(configs.Overrides, x.Name)
-			}
-		}
-		slices.Sort(configs.Overrides)
-		all[r.ResourceName] = configs
-		return client.Refused("configs of "+r.ResourceName, r.ErrorCode, r.ErrorMessage)
-	})
-}
-
 // describeTopics calls each with the DescribeConfigs result of every topic; again after a retriable error.
 func (c *Conn) describeTopics(ctx context.Context, names []string, each func(*kmsg.DescribeConfigsResponseResource) error) error {
 	for names := range slices.Chunk(names, namesPerRequest) {
