@@ -89,6 +89,16 @@ func (s *State) dispatch(index uint64, cmd Command) Result {
 		return Result{Err: s.claimImports(c)}
 	case *PromoteImports:
 		return Result{Err: s.promoteImports(c)}
+	case *CreateMirror:
+		return Result{Err: s.createMirror(c)}
+	case *DeleteMirror:
+		return Result{Err: s.deleteMirror(c)}
+	case *ClaimMirror:
+		return Result{Err: s.claimMirror(index, c)}
+	case *UpdateMirror:
+		return Result{Err: s.updateMirror(c)}
+	case *ResumeMirror:
+		return Result{Err: s.resumeMirror(c)}
 	case *FinishChange:
 		return Result{Items: each(c.Items, s.finishChange)}
 	}

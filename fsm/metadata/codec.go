@@ -63,6 +63,11 @@ var commandKinds = map[Kind]struct {
 
 	KindClaimImports:   {1, ImportLevel, func() Command { return new(ClaimImports) }},
 	KindPromoteImports: {1, ImportLevel, func() Command { return new(PromoteImports) }},
+	KindCreateMirror:   {1, ImportLevel, func() Command { return new(CreateMirror) }},
+	KindDeleteMirror:   {1, ImportLevel, func() Command { return new(DeleteMirror) }},
+	KindClaimMirror:    {1, ImportLevel, func() Command { return new(ClaimMirror) }},
+	KindUpdateMirror:   {1, ImportLevel, func() Command { return new(UpdateMirror) }},
+	KindResumeMirror:   {1, ImportLevel, func() Command { return new(ResumeMirror) }},
 }
 
 // EncodeCommand writes a command for the raft log.

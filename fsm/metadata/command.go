@@ -63,6 +63,11 @@ const (
 	// Since metadata level 11.
 	KindClaimImports   Kind = 34
 	KindPromoteImports Kind = 35
+	KindCreateMirror   Kind = 36
+	KindDeleteMirror   Kind = 37
+	KindClaimMirror    Kind = 38
+	KindUpdateMirror   Kind = 39
+	KindResumeMirror   Kind = 40
 )
 
 // RequestID makes a client's request idempotent: a retry gets the cached result. The cache is bounded. The zero value disables it.

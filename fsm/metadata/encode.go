@@ -16,7 +16,7 @@ import (
 
 // The state in a snapshot is a sequence of frames: a type byte, the length of the body as big-endian uint32, a JSON body. The head
 // comes first, then brokers, topics, cached results, broker and group configs, users, ACLs, quotas and bans in the order of their keys,
-// so that equal states are equal bytes, then the operations, and an end frame that counts the others.
+// so that equal states are equal bytes, then the operations and the mirrors, and an end frame that counts the others.
 const (
 	frameHead         = 1
 	frameBroker       = 2
@@ -29,6 +29,7 @@ const (
 	frameQuota        = 9  // since metadata level 7
 	frameBan          = 10 // since metadata level 8
 	frameOperations   = 11 // since metadata level 10
+	frameMirror       = 12 // since metadata level 11
 	frameEnd          = 255
 )
 
@@ -111,6 +112,9 @@ func (s *State) Encode(w io.Writer) error {
 	}
 	if !s.head.operations.isZero() {
 		e.frame(frameOperations, s.head.operations)
+	}
+	for _, name := range slices.Sorted(maps.Keys(s.head.mirrors)) {
+		e.frame(frameMirror, s.head.mirrors[name])
 	}
 	e.frame(frameEnd, endFrame{e.count})
 	if e.err == nil {
@@ -233,6 +237,8 @@ func (d *stateReader) next() (done bool, err error) {
 		return false, d.ban(body)
 	case frameOperations:
 		return false, d.operations(body)
+	case frameMirror:
+		return false, d.mirror(body)
 	case frameEnd:
 		return true, d.end(body)
 	}
@@ -391,6 +397,18 @@ func (d *stateReader) operations(body []byte) error {
 		return fmt.Errorf("%w: the operations are empty or duplicated", ErrCorruptState)
 	}
 	d.s.head.operations = o
+	return nil
+}
+
+func (d *stateReader) mirror(body []byte) error {
+	m := new(Mirror)
+	if err := frameBody(body, m); err != nil {
+		return err
+	}
+	if d.s.head.mirrors[m.Name] != nil || slices.ContainsFunc(m.TopicNames(), func(name string) bool { return m.Topics[name] == nil }) {
+		return fmt.Errorf("%w: mirror %q is invalid or a duplicate", ErrCorruptState, m.Name)
+	}
+	d.s.putMirror(m)
 	return nil
 }
 

@@ -48,3 +48,10 @@ var (
 // ErrNewerVersion means that a command or a snapshot holds something that this binary does not know. The node must stop:
 // otherwise its metadata would differ from that of the other nodes.
 var ErrNewerVersion = errors.New("it was written by a newer version of Cordwood than this binary")
+
+// Errors that reject a change of a mirror.
+var (
+	ErrUnknownMirror = errors.New("there is no such mirror")        // RESOURCE_NOT_FOUND 91
+	ErrMirrorExists  = errors.New("the mirror already exists")      // DUPLICATE_RESOURCE 92
+	ErrMirrorState   = errors.New("the mirror does not allow that") // POLICY_VIOLATION 44
+)

@@ -32,6 +32,7 @@ type Image struct {
 	bans map[string]DirectoryBan // by directory id; shared between images, so replaced on every change
 
 	operations operations
+	mirrors    map[string]*Mirror // by name; shared between images, so replaced on every change
 
 	topics *btree.Map[string, *Topic]
 	names  *btree.Map[string, string] // topic names by the bytes of the topic id

@@ -163,5 +163,6 @@ func (s *State) promoteImports(c *PromoteImports) error {
 	for _, r := range updates {
 		s.commitUpdate(r)
 	}
+	s.markPromoted()
 	return nil
 }

@@ -34,7 +34,7 @@ const TransactionsLevel int32 = 9
 // OperationsLevel adds balancing, decommissioning, and dynamic broker configs other than the replication throttles.
 const OperationsLevel int32 = 10
 
-// ImportLevel adds imported topics, which keep the offsets of another log.
+// ImportLevel adds imported topics, which keep the offsets of another log, and mirrors.
 const ImportLevel int32 = 11
 
 // NeedsLevel is the lowest finalised metadata level at which a command may be proposed: a node of a lower one could not apply it.

@@ -115,6 +115,14 @@ func requestID(cmd Command) RequestID {
 		return c.Request
 	case *PromoteImports:
 		return c.Request
+	case *CreateMirror:
+		return c.Request
+	case *DeleteMirror:
+		return c.Request
+	case *ClaimMirror:
+		return c.Request
+	case *ResumeMirror:
+		return c.Request
 	case *Reassign:
 		return c.Request
 	case *BeginOperation:

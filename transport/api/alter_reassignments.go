@@ -40,6 +40,9 @@ func handleAlterPartitionReassignments(h *Handlers, _ context.Context, r *transp
 		if field, ok := dialect.Field(&req.UnknownTags, dialect.TagOperation); ok {
 			return h.operate(ctx, req, field)
 		}
+		if field, ok := dialect.Field(&req.UnknownTags, dialect.TagMirror); ok {
+			return h.changeMirror(ctx, req, field)
+		}
 		return h.alterReassignments(ctx, req)
 	}, errorResponse)
 }
@@ -199,6 +202,9 @@ func handleListPartitionReassignments(h *Handlers, _ context.Context, r *transpo
 	return h.onController(r, timeout(req.TimeoutMillis), func(ctx context.Context) kmsg.Response {
 		if _, ok := dialect.Field(&req.UnknownTags, dialect.TagOperation); ok {
 			return h.describeOperation(ctx, req)
+		}
+		if name, ok := dialect.Field(&req.UnknownTags, dialect.TagMirror); ok {
+			return h.describeMirrors(req, string(name))
 		}
 		return h.listReassignments(req)
 	}, errorResponse)

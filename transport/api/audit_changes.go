@@ -46,6 +46,7 @@ const (
 	typeNode    = "node"
 	typeUser    = "user"
 	typeQuota   = "quota"
+	typeMirror  = "mirror"
 )
 
 func auditCreateTopics(a *audit) {
@@ -245,6 +246,10 @@ func (a *audit) addConfigEvent(r resource, codes map[resource]int16, atRuntime m
 func auditReassignments(a *audit) {
 	if field, ok := dialect.Field(&a.req.(*kmsg.AlterPartitionAssignmentsRequest).UnknownTags, dialect.TagOperation); ok {
 		auditOperation(a, field)
+		return
+	}
+	if field, ok := dialect.Field(&a.req.(*kmsg.AlterPartitionAssignmentsRequest).UnknownTags, dialect.TagMirror); ok {
+		auditMirror(a, field)
 		return
 	}
 	resp := responseOf[kmsg.AlterPartitionAssignmentsResponse](a)

@@ -58,6 +58,7 @@ const (
 	TagImport       uint32 = 10150
 	TagImportChange uint32 = 10151
 	TagImportWriter uint32 = 10152
+	TagMirror       uint32 = 10153
 )
 
 // privateField documents a private tagged field.
@@ -186,6 +187,9 @@ var fields = []privateField{
 		"JSON: import epoch and expected log end offset. The records are any number of contiguous batches, which keep their offsets. " +
 			"If the log ends elsewhere, the response is OFFSET_OUT_OF_RANGE with the log end offset as its base offset"},
 	{TagImportWriter, "OffsetCommit, DeleteRecords, CreatePartitions", "request", "", "JSON: import epoch"},
+	{TagMirror, "AlterPartitionReassignments, ListPartitionReassignments", "both", "",
+		"request, JSON: create, delete, claim, update or resume a mirror; when listing, a mirror's name, or nothing for all; " +
+			"response, JSON: the command's raft index, or the mirrors. Kafka's lists are empty then"},
 }
 
 const forced = "1: accept the quorum rule with two replicas"

@@ -1,0 +1,91 @@
+package dialect
+
+import (
+	"fmt"
+
+	"cordwood/fsm/metadata"
+)
+
+// MirrorRequest is the body of TagMirror in an AlterPartitionReassignments request. It holds exactly one command. The client chooses its
+// request id, and the controller sets its time.
+type MirrorRequest struct {
+	Create *metadata.CreateMirror `json:"create,omitempty"`
+	Delete *metadata.DeleteMirror `json:"delete,omitempty"`
+	Claim  *metadata.ClaimMirror  `json:"claim,omitempty"`
+	Update *metadata.UpdateMirror `json:"update,omitempty"`
+	Resume *metadata.ResumeMirror `json:"resume,omitempty"`
+}
+
+// MirrorResponse is the body of TagMirror in responses.
+type MirrorResponse struct {
+	Index   uint64        `json:"index,omitempty"` // raft index of the command
+	Mirrors []MirrorState `json:"mirrors,omitempty"`
+}
+
+// MirrorState describes a mirror.
+type MirrorState struct {
+	metadata.Mirror
+	Now     int64                   `json:"now"`     // on the controller, Unix milliseconds
+	Imports map[string]MirrorImport `json:"imports"` // of the mirror's topics that exist, by name
+}
+
+// MirrorImport is the import state of a mirror's topic.
+type MirrorImport struct {
+	Epoch           int32   `json:"epoch"`
+	PromotionEpochs []int32 `json:"promotionEpochs,omitempty"` // by partition, once promoted
+}
+
+// NewMirrorState describes a mirror of img.
+func NewMirrorState(img *metadata.Image, m *metadata.Mirror, now int64) MirrorState {
+	s := MirrorState{Mirror: *m, Now: now, Imports: map[string]MirrorImport{}}
+	for name, mt := range m.Topics {
+		t := img.TopicByID(mt.ID)
+		if t == nil {
+			continue
+		}
+		i := MirrorImport{Epoch: t.Partitions[0].ImportEpoch}
+		if mt.Promoted {
+			for _, p := range t.Partitions[:len(mt.Partitions)] {
+				i.PromotionEpochs = append(i.PromotionEpochs, p.PromotionEpoch)
+			}
+		}
+		s.Imports[name] = i
+	}
+	return s
+}
+
+// Command returns the request's command, stamped with a time in Unix milliseconds, and the name of its mirror.
+func (r *MirrorRequest) Command(now int64) (cmd metadata.Command, name string, err error) {
+	found := 0
+	if c := r.Create; c != nil {
+		cmd, name, found, c.Time = c, c.Name, found+1, now
+	}
+	if c := r.Delete; c != nil {
+		cmd, name, found = c, c.Name, found+1
+	}
+	if c := r.Claim; c != nil {
+		cmd, name, found, c.Time = c, c.Name, found+1, now
+	}
+	if c := r.Update; c != nil {
+		cmd, name, found, c.Time = c, c.Name, found+1, now
+	}
+	if c := r.Resume; c != nil {
+		cmd, name, found = c, c.Name, found+1
+	}
+	if found != 1 {
+		return nil, "", fmt.Errorf("%w: a mirror request has %d commands", ErrMalformed, found)
+	}
+	return cmd, name, nil
+}
+
+// Encode returns the body of the tagged field.
+func (r *MirrorRequest) Encode() []byte { return encodeField(r) }
+
+// DecodeMirrorRequest reads what MirrorRequest.Encode wrote.
+func DecodeMirrorRequest(b []byte) (MirrorRequest, error) { return decodeField[MirrorRequest](b) }
+
+// Encode returns the body of the tagged field.
+func (r *MirrorResponse) Encode() []byte { return encodeField(r) }
+
+// DecodeMirrorResponse reads what MirrorResponse.Encode wrote.
+func DecodeMirrorResponse(b []byte) (MirrorResponse, error) { return decodeField[MirrorResponse](b) }
