@@ -13,7 +13,7 @@ import (
 var (
 	quoted     = regexp.MustCompile("`([^`\n]+)`")
 	scenario   = regexp.MustCompile(`\bS(\d\d[a-z]?)\b`)
-	makeTarget = regexp.MustCompile("(?m)(?:`|^)make ([a-z][a-z-]*)")
+	makeTarget = regexp.MustCompile("(?m)(?:`|^)make ([a-z][a-z0-9-]*)")
 	repoPath   = regexp.MustCompile(`^(?:cluster|cmd|configs|docs|fsm|integration|logstore|transport)(?:/[\w.-]+)*/?$`)
 	member     = regexp.MustCompile(`^([A-Z]\w*)\.(\w+)$`) // Type.field or Type.method
 )
