@@ -224,7 +224,10 @@ func checkStep(t tb, old, p *Partition) {
 	otherLeader := p.Leader != old.Leader || p.LeaderBrokerEpoch != old.LeaderBrokerEpoch
 	left := slices.ContainsFunc(old.Members, func(m Replica) bool { return !p.IsReplica(m.ID) })
 	toDisk := p.Durability == DurabilityMemoryToDisk && old.Durability != p.Durability
-	if old.Leader != NoNode && otherLeader || left || toDisk {
+	promoted := old.Importing() && !p.Importing()
+	must(t, promoted && p.PromotionEpoch == p.LeaderEpoch || !promoted && p.PromotionEpoch == old.PromotionEpoch,
+		"the promotion epoch is not the one that promotion starts: %+v -> %+v", old, p)
+	if old.Leader != NoNode && otherLeader || left || toDisk || promoted {
 		must(t, p.LeaderEpoch > old.LeaderEpoch, "two leaders of one epoch, or an epoch that outlives a membership: %+v -> %+v", old, p)
 	} else if old.Rule == RuleISR && p.Rule == RuleISR && old.Change() == NoChange && p.LossEpoch == old.LossEpoch {
 		must(t, p.LeaderEpoch == old.LeaderEpoch, "the epoch rises when leadership ends: %+v -> %+v", old, p)

@@ -35,12 +35,13 @@ func lossyProfile() Profile {
 		Weights: with(map[Action]int{Produce: 10, Time: 15, Unclean: 400, Fence: 150, Lag: 60, Kill: 20, Power: 20, Flush: 100})}
 }
 
-// drawTxnCluster gives each partition the size, rule and faults of one of the other profiles.
+// drawTxnCluster gives each partition the size, rule and faults of one of the other profiles. A read-only partition is left out:
+// no transaction can add one.
 func drawTxnCluster(seed uint64) *txnCluster {
 	rng := rand.New(rand.NewPCG(seed, 0x7d))
 	draw := func(without ...Action) Profile {
 		p := pick(rng, slices.DeleteFunc(Profiles(), func(p Profile) bool {
-			return p.transactions || p.Groups || slices.ContainsFunc(without, func(a Action) bool { return p.Weights[a] > 0 })
+			return p.transactions || p.Groups || p.imports || slices.ContainsFunc(without, func(a Action) bool { return p.Weights[a] > 0 })
 		})...)
 		p.Compact, p.Weights[Clean], p.Weights[Read], p.Weights[Produce] = false, 0, 0, 10
 		p.Weights[Time] /= 2
