@@ -295,10 +295,9 @@ func (l *Log) publishBatch(h *record.Header, b []byte) error {
 		}
 		before := l.producers.changes
 		var txn AbortedTxn
-		if txn, aborted = l.producers.apply(h, m, l.dir.wall().UnixMilli()); aborted {
+		if txn, aborted = l.producers.applyBatch(h, m, l.dir.wall().UnixMilli(), l.config.Load().ImportedBelow); aborted {
 			l.aborted = append(l.aborted, txn)
 		}
-		l.producers.forgetImported(h, m, l.config.Load().ImportedBelow)
 		if l.producers.changes != before {
 			txns = l.transactions()
 		}

@@ -3,6 +3,7 @@ package logstore
 import (
 	"fmt"
 	"math"
+	"slices"
 
 	"cordwood/logstore/record"
 )
@@ -11,7 +12,8 @@ import (
 // local producer may have the same id. So an imported producer has state only while its transaction is open, and the first leader after
 // promotion aborts those. Appends and recovery share this rule, and snapshots need not record where the import ended.
 
-// promotionMarker is the coordinator epoch of a marker that aborts an imported transaction. No coordinator has it.
+// promotionMarker is the coordinator epoch of a marker that aborts an imported transaction. No coordinator has it. It also marks the
+// state of an imported producer, in memory and in snapshots.
 const promotionMarker int32 = math.MinInt32
 
 // maxImportSpan bounds the offsets of one AppendImport, because every 2^31 of them need a segment.
@@ -60,7 +62,7 @@ func stampImport(batches []byte, offset int64, epoch int32) error {
 // Errors: those of AppendMarker.
 func (l *Log) AbortImported(epoch int32) error {
 	for _, t := range l.OpenTxns() {
-		if !l.imported(t.LeaderEpoch) {
+		if t.CoordinatorEpoch != promotionMarker {
 			continue
 		}
 		marker := record.NewEndMarker(record.EndMarker{
@@ -85,10 +87,44 @@ func (l *Log) mayHaveFillers(offset int64) bool {
 	return offset < l.state.Load().completeAt || below > 0 && l.EpochAt(offset) < below
 }
 
-// forgetImported runs after apply. It drops the batch's producer if that is an imported one without an open transaction.
-func (s *producers) forgetImported(h *record.Header, m *txnMarker, importedBelow int32) {
+// imported reports whether the state is that of an imported producer, which then has an open transaction.
+func (p *producer) imported() bool { return p.coordinatorEpoch == promotionMarker }
+
+// applyBatch is apply for a log whose batches below a leader epoch were imported.
+func (s *producers) applyBatch(h *record.Header, m *txnMarker, appendedAt int64, importedBelow int32) (aborted AbortedTxn, isAborted bool) {
 	imported := importedBelow > 0 && h.LeaderEpoch < importedBelow || m != nil && m.coordinatorEpoch == promotionMarker
-	if imported && s.byID[h.ProducerID].txnFirst < 0 {
+	if !imported {
+		// The leader wrote no abort marker, because its log start offset had passed the transaction. This replica's is about to.
+		if importedBelow > 0 && s.byID[h.ProducerID] != nil && s.byID[h.ProducerID].imported() {
+			s.forget(h.ProducerID)
+		}
+		return s.apply(h, m, appendedAt)
+	}
+	if !h.IsTransactional() && !h.IsControl() {
+		return AbortedTxn{}, false
+	}
+	aborted, isAborted = s.apply(h, m, appendedAt)
+	if p := s.byID[h.ProducerID]; p.txnFirst >= 0 {
+		p.coordinatorEpoch = promotionMarker
+	} else {
 		delete(s.byID, h.ProducerID)
 	}
+	return aborted, isAborted
+}
+
+// forgetDeleted drops the imported transactions whose batches are all below the log start offset. Their markers may never come: the
+// source can delete them before they are copied. A transaction that does continue begins again with its next batch.
+func (s *producers) forgetDeleted(start int64) {
+	for _, o := range slices.Clone(s.open) {
+		if p := s.byID[o.pid]; p.imported() && len(p.batches) > 0 && p.batches[len(p.batches)-1].lastOffset < start {
+			s.forget(o.pid)
+		}
+	}
+}
+
+// forget drops a producer and its open transaction, without an outcome.
+func (s *producers) forget(id int64) {
+	delete(s.byID, id)
+	s.open = slices.DeleteFunc(s.open, func(o openTxn) bool { return o.pid == id })
+	s.changes++
 }

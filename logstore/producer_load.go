@@ -121,10 +121,9 @@ func (s *producers) replay(file vfs.File, size, from, now int64, importedBelow i
 		if err != nil {
 			return nil, err
 		}
-		if t, ok := s.apply(&h, m, now); ok {
+		if t, ok := s.applyBatch(&h, m, now, importedBelow); ok {
 			aborted = append(aborted, t)
 		}
-		s.forgetImported(&h, m, importedBelow)
 	}
 }
 

@@ -26,7 +26,7 @@ func (b producedBatch) firstOffset() int64 { return b.lastOffset - int64(b.delta
 type producer struct {
 	epoch            int16
 	batches          []producedBatch // oldest first, at most batchesKept
-	coordinatorEpoch int32           // of the newest marker; -1 before the first
+	coordinatorEpoch int32           // of the newest marker; -1 before the first; see also promotionMarker
 	txnFirst         int64           // first offset of the open transaction; -1 without one
 	timestamp        int64           // of the newest batch or marker, milliseconds
 	appendedAt       int64           // local append time in milliseconds; expiry uses it because backfills have old timestamps
@@ -108,7 +108,7 @@ func (s *producers) checkMarker(h *record.Header, b []byte) error {
 		return nil
 	case h.ProducerEpoch < p.epoch:
 		return fmt.Errorf("%w: marker of producer %d epoch %d, known %d", record.ErrProducerEpoch, h.ProducerID, h.ProducerEpoch, p.epoch)
-	case m.coordinatorEpoch < p.coordinatorEpoch && m.coordinatorEpoch != promotionMarker:
+	case m.coordinatorEpoch < p.coordinatorEpoch:
 		return fmt.Errorf("%w: marker of coordinator epoch %d, known %d", record.ErrCoordinatorEpoch, m.coordinatorEpoch, p.coordinatorEpoch)
 	}
 	return nil
@@ -192,8 +192,12 @@ func (s *producers) expire(now, after int64) {
 func (s *producers) list() []ProducerInfo {
 	out := make([]ProducerInfo, 0, len(s.byID))
 	for id, p := range s.byID {
-		out = append(out, ProducerInfo{ProducerID: id, Epoch: p.epoch, LastSequence: p.lastSeq(), LastTimestamp: p.timestamp,
-			CoordinatorEpoch: p.coordinatorEpoch, TxnStartOffset: p.txnFirst})
+		info := ProducerInfo{ProducerID: id, Epoch: p.epoch, LastSequence: p.lastSeq(), LastTimestamp: p.timestamp,
+			CoordinatorEpoch: p.coordinatorEpoch, TxnStartOffset: p.txnFirst}
+		if p.imported() {
+			info.CoordinatorEpoch = -1
+		}
+		out = append(out, info)
 	}
 	sort.Slice(out, func(i, j int) bool { return out[i].ProducerID < out[j].ProducerID })
 	return out

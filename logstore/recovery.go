@@ -372,6 +372,7 @@ func (l *Log) reopenActive(segs []*segment, start, size, end int64, rebuild int)
 	if err := l.loadProducers(segs, size, end, rebuild); err != nil {
 		return err
 	}
+	l.producers.forgetDeleted(start)
 	v := &view{segs: segs, start: start, end: end, size: size, index: l.idx.index, times: l.idx.times, recent: recent,
 		txns: l.transactions(), rewrites: l.rewrites.Load()}
 	for _, s := range segs[:len(segs)-1] {

@@ -62,8 +62,9 @@ func (l *Log) dropBelow(start int64) (removed []*segment, err error) {
 		n++
 	}
 	removed = v.segs[:n]
+	l.producers.forgetDeleted(start)
 	l.publish(func(v *view) {
-		v.start, v.segs = start, append([]*segment{}, v.segs[n:]...)
+		v.start, v.segs, v.txns = start, append([]*segment{}, v.segs[n:]...), l.transactions()
 		for _, s := range removed {
 			v.sealed -= s.size
 		}

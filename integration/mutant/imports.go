@@ -48,10 +48,10 @@ var Imports = []Mutant{
 
 	// Producer state.
 	{"importKeepsProducers", "imported producer state deduplicates and fences local producers", []Edit{
-		{logstore, `l.producers.forgetImported(h, m, l.config.Load().ImportedBelow)`, ``},
+		{logstore, `l.dir.wall().UnixMilli(), l.config.Load().ImportedBelow); aborted {`, `l.dir.wall().UnixMilli(), 0); aborted {`},
 	}},
 	{"importRecoversProducers", "recovery brings imported producer state back", []Edit{
-		{logstore, `s.forgetImported(&h, m, importedBelow)`, ``},
+		{logstore, `s.applyBatch(&h, m, now, importedBelow)`, `s.applyBatch(&h, m, now, 0)`},
 	}},
 	{"importAbortsOnce", "only the first leader after promotion aborts imported transactions", []Edit{
 		{replica, `if rec.PromotionEpoch > 0 {`, `if rec.PromotionEpoch > 0 && rec.PromotionEpoch == rec.LeaderEpoch {`},
