@@ -27,8 +27,8 @@ func (s *State) planUpdates(t *Topic, c *TopicConfigChange) ([]partitionUpdate, 
 	if err := checkPartitionConfigs(c); err != nil {
 		return nil, err
 	}
-	if _, setsRule := c.Set[SettingCommitRule]; t.Importing() && (setsRule || c.Rule != "") {
-		return nil, reject(ErrReadOnly, "commit.rule cannot be changed")
+	if err := c.CheckImport(t); err != nil {
+		return nil, err
 	}
 	updates := make([]partitionUpdate, len(t.Partitions))
 	for i, p := range t.Partitions {

@@ -34,7 +34,7 @@ var commandKinds = map[Kind]struct {
 	KindCreateTopics:       {3, MinLevel, func() Command { return new(CreateTopics) }},
 	KindDeleteTopics:       {1, MinLevel, func() Command { return new(DeleteTopics) }},
 	KindCreatePartitions:   {2, MinLevel, func() Command { return new(CreatePartitions) }},
-	KindAlterTopicConfigs:  {2, MinLevel, func() Command { return new(AlterTopicConfigs) }},
+	KindAlterTopicConfigs:  {3, MinLevel, func() Command { return new(AlterTopicConfigs) }},
 	KindAlterPartitions:    {1, MinLevel, func() Command { return new(AlterPartitions) }},
 	KindElect:              {1, MinLevel, func() Command { return new(Elect) }},
 	KindUnsafeElect:        {1, MinLevel, func() Command { return new(UnsafeElect) }},
@@ -92,7 +92,7 @@ func writtenVersion(cmd Command) uint16 {
 	switch cmd.Kind() {
 	case KindCreateTopics, KindAlterTopicConfigs, KindCreatePartitions:
 		level := NeedsLevel(cmd)
-		if cmd.Kind() == KindCreateTopics && level >= ImportLevel {
+		if cmd.Kind() != KindCreatePartitions && level >= ImportLevel {
 			return 3
 		}
 		if level >= QuorumLevel {

@@ -191,6 +191,8 @@ type TopicConfigChange struct {
 	Durability Durability `json:"durability,omitempty"`
 	// Forced allows the quorum rule with two replicas. Since metadata level 2.
 	Forced bool `json:"forced,omitempty"`
+	// ImportEpoch is set by an importer, whose change applies only while the topic is read-only at that epoch. Since metadata level 11.
+	ImportEpoch int32 `json:"importEpoch,omitempty"`
 }
 
 // AlterTopicConfigs changes settings; each topic succeeds or fails independently. A value is computed by the proposer, so that

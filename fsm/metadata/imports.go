@@ -83,6 +83,20 @@ func (p *Partition) CheckWriter(importEpoch int32) error {
 	return nil
 }
 
+// CheckImport rejects the config change of a fenced importer, and any change to the commit rule of a read-only topic. Operators may
+// change its other configs.
+func (c *TopicConfigChange) CheckImport(t *Topic) error {
+	if c.ImportEpoch != NoImport {
+		if err := t.Partitions[0].CheckWriter(c.ImportEpoch); err != nil {
+			return err
+		}
+	}
+	if _, setsRule := c.Set[SettingCommitRule]; t.Importing() && (setsRule || c.Rule != "") {
+		return reject(ErrReadOnly, "commit.rule cannot be changed")
+	}
+	return nil
+}
+
 // beginImport makes a new topic read-only, and defers its commit rule until promotion. template is that of its partitions.
 func beginImport(t *Topic, template *Partition, requested Import) error {
 	if requested.Owner == "" || len(requested.Owner) > maxImportOwner || InternalTopic(t.Name) {

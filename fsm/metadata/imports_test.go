@@ -16,6 +16,7 @@ func importSamples() []Command {
 			ID: id, Name: "n", Assignment: [][]int32{{1, 2, 3}}, Rule: RuleQuorum, Import: &Import{Owner: "o", PauseCompaction: true},
 		}}, Request: req},
 		&CreatePartitions{Topics: []MorePartitions{{Topic: id, First: 1, Assignment: [][]int32{{1, 2, 3}}, ImportEpoch: 2}}, Request: req},
+		&AlterTopicConfigs{Topics: []TopicConfigChange{{Topic: id, Set: map[string]string{"retention.ms": "1"}, ImportEpoch: 2}}, Request: req},
 		&ClaimImports{Topics: []ImportRef{{id, 1}}, Request: req},
 		&PromoteImports{Topics: []ImportRef{{id, 2}}, Time: 1_700_000_000_000, Request: req},
 	}
@@ -51,6 +52,30 @@ func TestOnlyTheImporterAddsPartitions(t *testing.T) {
 	require.ErrorIs(t, grow(2), ErrImportFenced)
 	require.NoError(t, grow(NoImport))
 	require.Zero(t, w.at(record.PartitionID{Topic: id, Partition: 3}).ImportedBelow())
+}
+
+func TestConfigChangeOfAnImporterIsFenced(t *testing.T) {
+	w := newWorldOf(t, ImportLevel, 1, 2, 3)
+	require.NoError(t, w.importTopic("t", RuleISR))
+	w.topic("plain", 2, []int32{1, 2, 3})
+	id := topicID("t")
+	alter := func(topic record.TopicID, importEpoch int32, value string) error {
+		change := TopicConfigChange{Topic: topic, Set: map[string]string{"retention.ms": value}, ImportEpoch: importEpoch}
+		return w.one(&AlterTopicConfigs{Topics: []TopicConfigChange{change}})
+	}
+	retention := func() string { return w.s.Image().Topic("t").Configs["retention.ms"] }
+	require.NoError(t, w.apply(&ClaimImports{Topics: []ImportRef{{id, 1}}}).Err)
+	require.NoError(t, alter(id, NoImport, "10"))
+	require.NoError(t, alter(id, 2, "20"))
+	require.ErrorIs(t, alter(id, 1, "30"), ErrImportFenced)
+	require.ErrorIs(t, alter(id, 3, "30"), ErrUnknownImportEpoch)
+	require.ErrorIs(t, alter(topicID("plain"), 2, "30"), ErrImportFenced)
+
+	require.NoError(t, w.apply(&PromoteImports{Topics: []ImportRef{{id, 2}}}).Err)
+	require.ErrorIs(t, alter(id, 2, "30"), ErrImportFenced)
+	require.Equal(t, "20", retention())
+	require.NoError(t, alter(id, NoImport, "40"))
+	require.Equal(t, "40", retention())
 }
 
 func TestPromotionIsAtomicAndRepeatable(t *testing.T) {

@@ -84,6 +84,9 @@ func (n *NewTopic) NeedsLevel() int32 {
 // NeedsLevel is the lowest metadata level at which such a change may be made. A proposer leaves out a rule and a durability that are
 // unchanged.
 func (c *TopicConfigChange) NeedsLevel() int32 {
+	if c.ImportEpoch != NoImport {
+		return ImportLevel
+	}
 	if throttles(c.Set) {
 		return ThrottleLevel
 	}

@@ -59,6 +59,16 @@ func (i *rawImporter) change(epoch int32, promote bool) error {
 	return kerr.ErrorForCode(result.Code)
 }
 
+// alter sets retention.ms of the topic t, or of a broker with that name.
+func (i *rawImporter) alter(epoch int32, kind kmsg.ConfigResourceType, value string) error {
+	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kind, ResourceName: "t",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms", Value: &value}}}}}
+	dialect.SetImportWriter(&req.UnknownTags, partition.Import{Epoch: epoch})
+	resp, err := req.RequestWith(i.t.Context(), i.node)
+	require.NoError(i.t, err)
+	return kerr.ErrorForCode(resp.Resources[0].ErrorCode)
+}
+
 func TestImportRequests(t *testing.T) {
 	t.Parallel()
 	c := start(t, 1, withSASL(t))
@@ -96,6 +106,9 @@ func TestImportRequests(t *testing.T) {
 	})
 	fails(kerr.ProducerFenced)(i.append(1, far, one(far, "fenced")))
 	fails(nil)(i.append(2, far, one(far, "last"), open))
+	require.NoError(t, i.alter(2, kmsg.ConfigResourceTypeTopic, "-1"))
+	require.ErrorIs(t, i.alter(1, kmsg.ConfigResourceTypeTopic, "-1"), kerr.ProducerFenced, "even if it changes nothing")
+	require.ErrorIs(t, i.alter(2, kmsg.ConfigResourceTypeBroker, "-1"), kerr.InvalidRequest)
 
 	// Clients can read, but change nothing.
 	require.ErrorIs(t, k.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr(), kerr.PolicyViolation)
@@ -122,11 +135,13 @@ func TestImportRequests(t *testing.T) {
 	writer := &rawImporter{t: t, node: alice.SeedBrokers()[0], id: i.id}
 	fails(kerr.ClusterAuthorizationFailed)(writer.append(2, far+2, one(far+2, "denied")))
 	require.ErrorIs(t, writer.change(2, true), kerr.ClusterAuthorizationFailed)
+	require.ErrorIs(t, writer.alter(2, kmsg.ConfigResourceTypeTopic, "1"), kerr.ClusterAuthorizationFailed)
 	require.ErrorIs(t, writer.create(), kerr.ClusterAuthorizationFailed)
 
 	require.ErrorIs(t, i.change(1, true), kerr.ProducerFenced)
 	require.NoError(t, i.change(2, true))
 	fails(kerr.ProducerFenced)(i.append(2, far+3, one(far+3, "late")))
+	require.ErrorIs(t, i.alter(2, kmsg.ConfigResourceTypeTopic, "1"), kerr.ProducerFenced)
 	require.Equal(t, "first\nlast\n", cli(t, seeds, 0, "consume t -q -e --isolation-level read_committed"))
 
 	dir := t.TempDir()

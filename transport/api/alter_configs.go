@@ -22,6 +22,8 @@ type alteration struct {
 	forced  bool // skip safety checks
 	edits   []edit
 	err     error
+
+	importEpoch int32 // metadata.NoImport unless an importer sent it
 }
 
 type resource struct {
@@ -73,13 +75,18 @@ func handleIncrementalAlterConfigs(h *Handlers, _ context.Context, r *transport.
 		}
 		return resp
 	}
+	importEpoch, err := h.configImportEpoch(r, req)
 	var alterations []alteration
 	for _, x := range req.Resources {
 		a := alteration{resource: resource{x.ResourceType, x.ResourceName}, forced: dialect.Forced(&x.UnknownTags)}
+		a.importEpoch, a.err = importEpoch, err
 		for _, c := range x.Configs {
 			a.edits = append(a.edits, edit{c.Op, c.Name, c.Value})
 		}
 		alterations = append(alterations, a)
+	}
+	if err != nil {
+		return body(respond(alterations))
 	}
 	if change := h.runtimeChange(alterations); change != nil {
 		alterations[0].err = h.authorizeConfigs(r, toAlterConfigs, alterations[0].resource)
@@ -263,7 +270,7 @@ func (h *Handlers) planAlteration(img *metadata.Image, a *alteration) (metadata.
 	if err != nil {
 		return change, err
 	}
-	change.Topic = t.ID
+	change.Topic, change.ImportEpoch = t.ID, a.importEpoch
 	dynamic := img.DynamicConfigs(metadata.NoNode).ForTopic(t.Name)
 	change.Set, change.Remove, err = a.changes(t.Configs, func(e edit) (string, error) { return h.acceptEdit(t, e) })
 	if err != nil {
@@ -280,6 +287,9 @@ func (h *Handlers) planAlteration(img *metadata.Image, a *alteration) (metadata.
 		return change, err
 	}
 	if err := checkTransactionLogConfigs(t, &change); err != nil {
+		return change, err
+	}
+	if err := change.CheckImport(t); err != nil { // also for a dry run, or a request that changes nothing
 		return change, err
 	}
 	return change, metadata.CheckLevel(img.Level(), change.NeedsLevel())

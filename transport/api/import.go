@@ -36,6 +36,17 @@ func (h *Handlers) importEpoch(r *transport.Request, tags *kmsg.Tags) (int32, er
 	return w.Epoch, nil
 }
 
+// configImportEpoch is importEpoch for a change of configs. An epoch can fence only that of a topic.
+func (h *Handlers) configImportEpoch(r *transport.Request, req *kmsg.IncrementalAlterConfigsRequest) (int32, error) {
+	epoch, err := h.importEpoch(r, &req.UnknownTags)
+	for _, x := range req.Resources {
+		if epoch != metadata.NoImport && x.ResourceType != kmsg.ConfigResourceTypeTopic {
+			return metadata.NoImport, apiErrorf(kerr.InvalidRequest, "an importer can change only the configs of topics")
+		}
+	}
+	return epoch, err
+}
+
 // newImport returns the import that a topic of CreateTopics requests, or nil.
 func (h *Handlers) newImport(r *transport.Request, tags *kmsg.Tags) (*metadata.Import, error) {
 	i, err := dialect.ReadNewImport(tags)

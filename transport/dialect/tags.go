@@ -186,7 +186,7 @@ var fields = []privateField{
 	{TagImportWriter, "Produce", "request", "partition",
 		"JSON: import epoch and expected log end offset. The records are any number of contiguous batches, which keep their offsets. " +
 			"If the log ends elsewhere, the response is OFFSET_OUT_OF_RANGE with the log end offset as its base offset"},
-	{TagImportWriter, "OffsetCommit, DeleteRecords, CreatePartitions", "request", "", "JSON: import epoch"},
+	{TagImportWriter, "OffsetCommit, DeleteRecords, CreatePartitions, IncrementalAlterConfigs", "request", "", "JSON: import epoch"},
 	{TagMirror, "AlterPartitionReassignments, ListPartitionReassignments", "both", "",
 		"request, JSON: create, delete, claim, update or resume a mirror; when listing, a mirror's name, or nothing for all; " +
 			"response, JSON: the command's raft index, or the mirrors. Kafka's lists are empty then"},
