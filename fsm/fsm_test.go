@@ -480,6 +480,39 @@ func TestReadsSnapshotWithImportedTopics(t *testing.T) {
 }
 
 // The golden file never changes: every later version must read it.
+func TestReadsSnapshotWithMirror(t *testing.T) {
+	f := New(Options{})
+	create := &metadata.CreateTopics{}
+	update := &metadata.UpdateMirror{Name: "old", Epoch: 16, Time: 4000,
+		Report: &metadata.MirrorReport{CheckedAt: 3900, OffsetsAt: 3000, OffsetsHeldBy: "importing/0", SecondsLeft: 5, Problems: []string{"why"}},
+		ACLs: &[]access.Rule{{Principal: "User:a", Host: "*", Operation: kmsg.ACLOperationRead, Permission: kmsg.ACLPermissionTypeAllow,
+			Kind: kmsg.ACLResourceTypeTopic, Name: "importing", Pattern: kmsg.ACLResourcePatternTypeLiteral}}}
+	for n, name := range []string{"importing", "promoted"} {
+		create.Topics = append(create.Topics, metadata.NewTopic{ID: topic(n), Name: name, Assignment: [][]int32{{1}},
+			Import: &metadata.Import{Owner: metadata.MirrorOwner("old")}})
+		update.Topics = append(update.Topics, metadata.MirrorTopicUpdate{ID: topic(n), Source: "source-" + name, SourceID: topic(n + 2),
+			Partitions: []metadata.MirrorPartitionUpdate{{SourceEpoch: new(int32(7)), FirstImportAt: 2500,
+				Progress: &metadata.MirrorProgress{Behind: true, Lag: 9, SyncedAt: 3000, Stranded: 1},
+				Stop:     &metadata.MirrorStop{Reason: metadata.StopOvertaken, Detail: "detail", SourceEnd: 50}}}})
+	}
+	for i, cmd := range []metadata.Command{
+		&metadata.SetCluster{ClusterID: "cluster", Level: metadata.ImportLevel}, register(1, metadata.ImportLevel),
+		&metadata.UnfenceBroker{Broker: metadata.BrokerEpoch{ID: 1, Epoch: 12}}, create,
+		&metadata.CreateMirror{Name: "old", Time: 1000, Spec: metadata.MirrorSpec{Profile: "p", ClusterID: "source", Topics: ".*", Exclude: "x",
+			Rename: map[string]string{"a": "b"}, Configs: map[string]string{"k": "v"}, Replication: 1, ACLs: "all", Quotas: true}},
+		&metadata.ClaimMirror{Name: "old", Time: 2000}, update,
+		&metadata.ResumeMirror{Name: "old", Topic: "promoted", AcceptLoss: true},
+		&metadata.PromoteImports{Topics: []metadata.ImportRef{{Topic: topic(1), Epoch: 1}}, Time: 5000},
+	} {
+		r := f.Apply(entry(t, uint64(11+i), cmd)).(metadata.Result)
+		require.NoError(t, errors.Join(append(r.Items, r.Err)...))
+	}
+	mirror := goldenSnapshot(t, "testdata/snapshot-1-level-11-mirror", f).Image().Mirror("old")
+	require.Equal(t, f.Image().Mirror("old"), mirror)
+	require.True(t, mirror.Topics["promoted"].Promoted)
+}
+
+// The golden file never changes: every later version must read it.
 func TestReadsSnapshotWithBannedDirectories(t *testing.T) {
 	bans := []metadata.DirectoryBan{{DirectoryID: "b", Voter: true}, {DirectoryID: "a"}}
 	f := New(Options{})

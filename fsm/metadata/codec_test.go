@@ -98,6 +98,16 @@ func drawCommand(t *rapid.T, kind Kind) Command {
 		return drawn[ClaimImports](t)
 	case KindPromoteImports:
 		return drawn[PromoteImports](t)
+	case KindCreateMirror:
+		return drawn[CreateMirror](t)
+	case KindDeleteMirror:
+		return drawn[DeleteMirror](t)
+	case KindClaimMirror:
+		return drawn[ClaimMirror](t)
+	case KindUpdateMirror:
+		return drawn[UpdateMirror](t)
+	case KindResumeMirror:
+		return drawn[ResumeMirror](t)
 	}
 	t.Fatalf("kind %d has no generator", kind)
 	return nil
@@ -193,7 +203,7 @@ func samples(level int32) []Command {
 			}, Request: RequestID{0xab}},
 		}, operationSamples()...)
 	case ImportLevel:
-		return importSamples()
+		return append(importSamples(), mirrorSamples()...)
 	case MembershipLevel:
 		return []Command{&BanDirectories{Bans: []DirectoryBan{{DirectoryID: "d", Voter: true}, {DirectoryID: "e"}}}}
 	}

@@ -1,10 +1,9 @@
 package metadata
 
 import (
+	"cmp"
 	"maps"
 	"slices"
-
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/fsm/access"
 	"cordwood/logstore/record"
@@ -164,7 +163,10 @@ func (s *State) updateMirror(c *UpdateMirror) error {
 		}
 	}
 	if c.Report != nil {
-		m.Report, m.ReportedAt = *c.Report, c.Time
+		// A new copier that cannot reach the source knows neither time. Zero would mean that no partition ever caught up.
+		r := *c.Report
+		r.CheckedAt, r.OffsetsAt = cmp.Or(r.CheckedAt, m.Report.CheckedAt), cmp.Or(r.OffsetsAt, m.Report.OffsetsAt)
+		m.Report, m.ReportedAt = r, c.Time
 	}
 	if c.ACLs != nil { // last, because it changes the state
 		if err := s.setMirrorACLs(m, *c.ACLs); err != nil {
@@ -217,43 +219,6 @@ func (p *MirrorPartition) update(u MirrorPartitionUpdate, promoted bool) {
 	}
 	if u.Stop != nil {
 		p.Stop = u.Stop
-	}
-}
-
-// setMirrorACLs adds the wanted ACLs that are missing, and removes those that the mirror created and no longer wants.
-func (s *State) setMirrorACLs(m *Mirror, wanted []access.Rule) error {
-	wanted = slices.SortedFunc(slices.Values(wanted), access.Compare)
-	manages := m.managesACL()
-	var change AlterAccessRules
-	var owned []access.Rule
-	for _, acl := range m.ACLs {
-		if _, stays := slices.BinarySearchFunc(wanted, acl, access.Compare); stays || !manages(acl) {
-			owned = append(owned, acl)
-		} else {
-			change.Remove = append(change.Remove, acl)
-		}
-	}
-	for _, acl := range wanted {
-		if manages(acl) && !s.head.rules.Has(acl) {
-			change.Add = append(change.Add, acl)
-		}
-	}
-	if err := s.alterAccessRules(&change); err != nil {
-		return err
-	}
-	m.ACLs = slices.Compact(slices.SortedFunc(slices.Values(slices.Concat(owned, change.Add)), access.Compare))
-	return nil
-}
-
-// managesACL returns a test for the ACLs that still follow the source. Once a topic is promoted, clients depend on this cluster's ACLs,
-// and dismantling the source must not lock them out. Then only the ACLs of the read-only topics follow.
-func (m *Mirror) managesACL() func(access.Rule) bool {
-	if !m.AnyPromoted() {
-		return func(access.Rule) bool { return true }
-	}
-	return func(acl access.Rule) bool {
-		t := m.Topics[acl.Name]
-		return acl.Kind == kmsg.ACLResourceTypeTopic && acl.Pattern == kmsg.ACLResourcePatternTypeLiteral && t != nil && !t.Promoted
 	}
 }
 

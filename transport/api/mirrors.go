@@ -74,7 +74,7 @@ func auditMirror(a *audit, field []byte) {
 	case *metadata.ResumeMirror:
 		a.addEvent("resume the mirror of", typeTopic, c.Topic, code, nil, map[string]string{"acceptLoss": strconv.FormatBool(c.AcceptLoss)})
 	case *metadata.UpdateMirror:
-		if c.ACLs != nil {
+		if c.ACLs != nil && outcomeOf(code) != dialect.AuditFailed { // else a difference is another request's
 			auditMirrorACLs(a, a.before.Mirror(name), *c.ACLs, code)
 		}
 	}

@@ -3,6 +3,7 @@ package dialect
 import (
 	"fmt"
 
+	"cordwood/fsm/access"
 	"cordwood/fsm/metadata"
 )
 
@@ -79,7 +80,15 @@ func (r *MirrorRequest) Command(now int64) (cmd metadata.Command, name string, e
 }
 
 // Encode returns the body of the tagged field.
-func (r *MirrorRequest) Encode() []byte { return encodeField(r) }
+func (r *MirrorRequest) Encode() []byte {
+	q := *r
+	if q.Update != nil && q.Update.ACLs != nil && *q.Update.ACLs == nil {
+		// JSON's null would decode as "unchanged", and the last ACL could never be revoked.
+		u := *q.Update
+		q.Update, u.ACLs = &u, &[]access.Rule{}
+	}
+	return encodeField(&q)
+}
 
 // DecodeMirrorRequest reads what MirrorRequest.Encode wrote.
 func DecodeMirrorRequest(b []byte) (MirrorRequest, error) { return decodeField[MirrorRequest](b) }
@@ -88,4 +97,14 @@ func DecodeMirrorRequest(b []byte) (MirrorRequest, error) { return decodeField[M
 func (r *MirrorResponse) Encode() []byte { return encodeField(r) }
 
 // DecodeMirrorResponse reads what MirrorResponse.Encode wrote.
-func DecodeMirrorResponse(b []byte) (MirrorResponse, error) { return decodeField[MirrorResponse](b) }
+func DecodeMirrorResponse(b []byte) (MirrorResponse, error) {
+	r, err := decodeField[MirrorResponse](b)
+	for i := range r.Mirrors {
+		for name, t := range r.Mirrors[i].Topics {
+			if t == nil {
+				return MirrorResponse{}, fmt.Errorf("%w: mirrored topic %q has no state", ErrMalformed, name)
+			}
+		}
+	}
+	return r, err
+}
