@@ -3,7 +3,6 @@ package dialect
 import (
 	"fmt"
 
-	"cordwood/fsm/access"
 	"cordwood/fsm/metadata"
 )
 
@@ -82,12 +81,19 @@ func (r *MirrorRequest) Command(now int64) (cmd metadata.Command, name string, e
 // Encode returns the body of the tagged field.
 func (r *MirrorRequest) Encode() []byte {
 	q := *r
-	if q.Update != nil && q.Update.ACLs != nil && *q.Update.ACLs == nil {
+	if q.Update != nil && q.Update.ACLs != nil {
 		// JSON's null would decode as "unchanged", and the last ACL could never be revoked.
 		u := *q.Update
-		q.Update, u.ACLs = &u, &[]access.Rule{}
+		q.Update, u.ACLs = &u, new(emptyIfNil(*u.ACLs))
 	}
 	return encodeField(&q)
+}
+
+func emptyIfNil[T any](s []T) []T {
+	if s == nil {
+		return []T{}
+	}
+	return s
 }
 
 // DecodeMirrorRequest reads what MirrorRequest.Encode wrote.
