@@ -21,19 +21,37 @@ type Configs struct {
 func (c *Conn) Configs(ctx context.Context, names []string) (map[string]Configs, error) {
 	all := map[string]Configs{}
 	return all, c.describeTopics(ctx, names, func(r *kmsg.DescribeConfigsResponseResource) error {
-		configs := Configs{Values: map[string]string{}}
-		for _, x := range r.Configs {
-			if x.Value == nil || x.IsSensitive {
-				continue
-			}
-			if configs.Values[x.Name] = *x.Value; x.Source == kmsg.ConfigSourceDynamicTopicConfig {
-				configs.Overrides = append(configs.Overrides, x.Name)
-			}
-		}
-		slices.Sort(configs.Overrides)
-		all[r.ResourceName] = configs
+		all[r.ResourceName] = configsOf(r)
 		return client.Refused("configs of "+r.ResourceName, r.ErrorCode, r.ErrorMessage)
 	})
+}
+
+// SomeConfigs is Configs for the topics that can be described. failed has the error of each other one.
+func (c *Conn) SomeConfigs(ctx context.Context, names []string) (all map[string]Configs, failed []error, err error) {
+	all = map[string]Configs{}
+	err = c.describeTopics(ctx, names, func(r *kmsg.DescribeConfigsResponseResource) error {
+		if r.ErrorCode == 0 {
+			all[r.ResourceName] = configsOf(r)
+		} else {
+			failed = append(failed, client.Refused("configs of "+r.ResourceName, r.ErrorCode, r.ErrorMessage))
+		}
+		return nil
+	})
+	return all, failed, err
+}
+
+func configsOf(r *kmsg.DescribeConfigsResponseResource) Configs {
+	configs := Configs{Values: map[string]string{}}
+	for _, x := range r.Configs {
+		if x.Value == nil || x.IsSensitive {
+			continue
+		}
+		if configs.Values[x.Name] = *x.Value; x.Source == kmsg.ConfigSourceDynamicTopicConfig {
+			configs.Overrides = append(configs.Overrides, x.Name)
+		}
+	}
+	slices.Sort(configs.Overrides)
+	return configs
 }
 
 // Portable returns the configs that give a topic these effective values in a Cordwood cluster with other defaults. ignored names those

@@ -2,6 +2,7 @@
 //
 //   - Conn.Topics and Conn.GroupOffsets describe it (source.go, groups.go), and a Cursor reads one partition as Chunks (cursor.go).
 //   - Conn.CreateImport, Claim and Promote manage read-only topics on Cordwood (import.go), and a Writer appends Chunks (writer.go).
+//   - A mirror tails many partitions at once, so it uses the batched calls instead (batch.go).
 //
 // It keeps no state between runs, and never writes to a source.
 package logcopy
@@ -78,9 +79,17 @@ func retry(ctx context.Context, timeout time.Duration, request func(context.Cont
 			return fmt.Errorf("still failing after %s: %w", timeout, err)
 		}
 		if !client.Pause(ctx, retryInterval) {
+			if errors.Is(ctx.Err(), context.DeadlineExceeded) {
+				return err // it names the cause
+			}
 			return ctx.Err()
 		}
 	}
+}
+
+// Retry repeats a request until it succeeds, Kafka's error is final or the connection's timeout is over.
+func (c *Conn) Retry(ctx context.Context, request func(context.Context) error) error {
+	return retry(ctx, c.timeout, request)
 }
 
 // atLeader retries a request at the leader of p.
@@ -113,13 +122,9 @@ func (c *Conn) leaderOf(ctx context.Context, p Partition) (leader, error) {
 	if err != nil {
 		return l, err
 	}
+	c.cacheLeaders(t)
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	for _, x := range t.Partitions {
-		if x.Leader >= 0 {
-			c.leaders[Partition{p.Topic, p.TopicID, x.Partition}] = leader{x.Leader, x.LeaderEpoch}
-		}
-	}
 	if l, ok = c.leaders[p]; !ok {
 		return l, kerr.LeaderNotAvailable
 	}

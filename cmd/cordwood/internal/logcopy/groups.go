@@ -25,57 +25,86 @@ type GroupOffset struct {
 	Metadata  string
 }
 
+// offsetSet collects group offsets. Its keys have neither offset nor metadata.
+type offsetSet map[GroupOffset]GroupOffset
+
 // GroupOffsets returns the offsets of all groups in the selected topics, sorted. It waits for transactions that are committing offsets.
 func (c *Conn) GroupOffsets(ctx context.Context, selects func(topic string) bool, wait time.Duration) ([]GroupOffset, error) {
 	groups, err := c.listGroups(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list groups: %w", err)
 	}
-	var all []GroupOffset
+	all := offsetSet{}
 	for pending := range slices.Chunk(groups, namesPerRequest) {
-		err := retry(ctx, max(wait, c.timeout), func(ctx context.Context) (last error) {
-			responses := kadm.NewClient(c.Client.Client).FetchManyOffsets(kadm.RequireStable(ctx), pending...)
-			var failed []string // only they are retried: busy groups may never be stable at the same time
-			for _, group := range pending {
-				offsets, err := offsetsOf(responses, group, selects)
-				if err != nil {
-					failed, last = append(failed, group), fmt.Errorf("offsets of group %s: %w", group, err)
-					continue
-				}
-				all = append(all, offsets...)
-			}
-			pending = failed
-			return last
+		err := retry(ctx, max(wait, c.timeout), func(ctx context.Context) (err error) {
+			pending, err = all.fetch(kadm.RequireStable(ctx), c, pending, selects)
+			return err
 		})
 		if err != nil {
 			return nil, err
 		}
 	}
+	return all.sorted(), nil
+}
+
+// CurrentGroupOffsets is GroupOffsets without waiting: it returns what was committed before any transaction in progress. If some groups
+// fail, it returns the offsets of the others with the error.
+func (c *Conn) CurrentGroupOffsets(ctx context.Context, selects func(topic string) bool) ([]GroupOffset, error) {
+	groups, err := c.listGroups(ctx)
+	if err != nil {
+		return nil, fmt.Errorf("list groups: %w", err)
+	}
+	all := offsetSet{}
+	for groups := range slices.Chunk(groups, namesPerRequest) {
+		_, failure := all.fetch(ctx, c, groups, selects)
+		err = cmp.Or(err, failure)
+	}
+	return all.sorted(), err
+}
+
+// fetch adds the offsets that it can read, and returns the groups that lack some. An offset that was read once stays, because those of
+// a busy group may never all be stable at the same time.
+func (s offsetSet) fetch(ctx context.Context, c *Conn, groups []string, selects func(string) bool) (failed []string, last error) {
+	responses := kadm.NewClient(c.Client.Client).FetchManyOffsets(ctx, groups...)
+	for _, group := range groups {
+		r, ok := responses[group]
+		err := r.Err
+		if !ok {
+			err = errors.New("the response lacks them")
+		}
+		r.Fetched.Each(func(o kadm.OffsetResponse) {
+			key := GroupOffset{Group: group, Topic: o.Topic, Partition: o.Partition}
+			if _, known := s[key]; known || !selects(o.Topic) {
+				return
+			}
+			if err = cmp.Or(err, o.Err); o.Err == nil {
+				s[key] = GroupOffset{group, o.Topic, o.Partition, o.At, o.Metadata}
+			}
+		})
+		if err != nil && !errors.Is(err, kerr.GroupIDNotFound) { // deleted since, or a share group
+			failed, last = append(failed, group), fmt.Errorf("offsets of group %s: %w", group, err)
+		}
+	}
+	return failed, last
+}
+
+func (s offsetSet) sorted() []GroupOffset {
+	all := slices.DeleteFunc(slices.Collect(maps.Values(s)), func(o GroupOffset) bool { return o.Offset < 0 })
 	slices.SortFunc(all, func(a, b GroupOffset) int {
 		return cmp.Or(cmp.Compare(a.Group, b.Group), cmp.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
-	return all, nil
+	return all
 }
 
-func offsetsOf(responses kadm.FetchOffsetsResponses, group string, selects func(string) bool) (offsets []GroupOffset, err error) {
-	r, ok := responses[group]
-	switch {
-	case !ok:
-		return nil, errors.New("the response lacks them")
-	case errors.Is(r.Err, kerr.GroupIDNotFound): // deleted since, or a share group
-		return nil, nil
-	case r.Err != nil:
-		return nil, r.Err
+// ByGroupAndTopic splits offsets into the runs that one CommitImported takes.
+func ByGroupAndTopic(offsets []GroupOffset) (runs [][]GroupOffset) {
+	for i, o := range offsets {
+		if i == 0 || o.Group != offsets[i-1].Group || o.Topic != offsets[i-1].Topic {
+			runs = append(runs, nil)
+		}
+		runs[len(runs)-1] = append(runs[len(runs)-1], o)
 	}
-	r.Fetched.Each(func(o kadm.OffsetResponse) {
-		if !selects(o.Topic) {
-			return
-		}
-		if err = cmp.Or(err, o.Err); o.At >= 0 {
-			offsets = append(offsets, GroupOffset{group, o.Topic, o.Partition, o.At, o.Metadata})
-		}
-	})
-	return offsets, err
+	return runs
 }
 
 // listGroups lists the groups of all coordinators. ListGroups silently omits those of a coordinator that is down or moving, so the

@@ -141,13 +141,13 @@ func (c *Conn) Promote(ctx context.Context, topics map[string]metadata.ImportRef
 }
 
 func (c *Conn) changeImports(ctx context.Context, topics map[string]metadata.ImportRef, promote bool) error {
-	cluster, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, c)
+	to, err := c.controller(ctx)
 	if err != nil {
 		return err
 	}
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	dialect.SetImportChange(&req.UnknownTags, dialect.ImportChange{Topics: slices.Collect(maps.Values(topics)), Promote: promote})
-	resp, err := req.RequestWith(ctx, c.Broker(int(cluster.ControllerID))) // kgo routes by resource, and there is none
+	resp, err := req.RequestWith(ctx, to)
 	if err != nil {
 		return err
 	}
@@ -157,6 +157,12 @@ func (c *Conn) changeImports(ctx context.Context, topics map[string]metadata.Imp
 	}
 	return client.Refused("", result.Code, result.Message)
 }
+
+// Why CommitImported left offsets alone.
+const (
+	SkippedMembers = "it has members"
+	SkippedOwn     = "it has committed offsets of its own"
+)
 
 // CommitImported commits one group's offsets in a claimed topic. It returns why it left offsets alone: the group has members, or a
 // client has committed its own. The caller keeps the offsets at or below the high watermark.
@@ -184,9 +190,9 @@ func (c *Conn) CommitImported(ctx context.Context, topic metadata.ImportRef, off
 			switch p.ErrorCode {
 			case 0:
 			case kerr.UnknownMemberID.Code:
-				skipped = "it has members"
+				skipped = SkippedMembers
 			case kerr.PolicyViolation.Code:
-				skipped = "it has committed offsets of its own"
+				skipped = SkippedOwn
 			default:
 				return client.Refused(fmt.Sprintf("offset of group %s in %s/%d", req.Group, t.Topic, p.Partition), p.ErrorCode, nil)
 			}

@@ -48,6 +48,7 @@ func (c *Conn) Topics(ctx context.Context, selects func(name string) bool) (clus
 			if err := client.Refused(*t.Topic, t.ErrorCode, nil); err != nil {
 				return err
 			}
+			c.cacheLeaders(&t)
 			topic := Topic{Name: *t.Topic, ID: t.TopicID, Partitions: int32(len(t.Partitions))}
 			for i, p := range t.Partitions { // one that is being reassigned has more replicas
 				if n := int16(len(p.Replicas)); i == 0 || n < topic.Replication {
@@ -60,6 +61,18 @@ func (c *Conn) Topics(ctx context.Context, selects func(name string) bool) (clus
 	})
 	slices.SortFunc(topics, func(a, b Topic) int { return strings.Compare(a.Name, b.Name) })
 	return clusterID, topics, err
+}
+
+// ClusterID returns the cluster's id; empty if it has none.
+func (c *Conn) ClusterID(ctx context.Context) (id string, err error) {
+	err = retry(ctx, c.timeout, func(ctx context.Context) error {
+		resp, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, c)
+		if err == nil && resp.ClusterID != nil {
+			id = *resp.ClusterID
+		}
+		return err
+	})
+	return id, err
 }
 
 // describeTopics calls each with the DescribeConfigs result of every topic; again after a retriable error.

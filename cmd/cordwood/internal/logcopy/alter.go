@@ -1,0 +1,64 @@
+package logcopy
+
+import (
+	"context"
+	"maps"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/fsm/partition"
+	"cordwood/transport/client"
+	"cordwood/transport/dialect"
+)
+
+// controller addresses the controller directly: kgo would split a request by resource, and drop its private fields.
+func (c *Conn) controller(ctx context.Context) (kmsg.Requestor, error) {
+	cluster, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, c)
+	if err != nil {
+		return nil, err
+	}
+	return c.Broker(int(cluster.ControllerID)), nil
+}
+
+// AddImportedPartitions raises the partition count of a claimed topic.
+func (c *Conn) AddImportedPartitions(ctx context.Context, topic string, importEpoch, count int32) error {
+	req := kmsg.NewPtrCreatePartitionsRequest()
+	req.Topics, req.TimeoutMillis = []kmsg.CreatePartitionsRequestTopic{{Topic: topic, Count: count}}, c.requestTimeoutMillis()
+	dialect.SetImportWriter(&req.UnknownTags, partition.Import{Epoch: importEpoch})
+	resp, err := req.RequestWith(ctx, c)
+	if err != nil {
+		return err
+	}
+	result, err := only(resp.Topics)
+	if err != nil {
+		return err
+	}
+	return client.Refused("topic "+topic, result.ErrorCode, result.ErrorMessage)
+}
+
+// SetImportedConfigs sets configs of a claimed topic.
+func (c *Conn) SetImportedConfigs(ctx context.Context, topic string, importEpoch int32, configs map[string]string) error {
+	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}
+	for _, name := range slices.Sorted(maps.Keys(configs)) {
+		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: new(configs[name])})
+	}
+	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
+	req.Resources = append(req.Resources, resource)
+	dialect.SetImportWriter(&req.UnknownTags, partition.Import{Epoch: importEpoch})
+	return retry(ctx, c.timeout, func(ctx context.Context) error {
+		to, err := c.controller(ctx)
+		if err != nil {
+			return err
+		}
+		resp, err := req.RequestWith(ctx, to)
+		if err != nil {
+			return err
+		}
+		result, err := only(resp.Resources)
+		if err != nil {
+			return err
+		}
+		return client.Refused("configs of "+topic, result.ErrorCode, result.ErrorMessage)
+	})
+}

@@ -1,0 +1,242 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"sync"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/cmd/cordwood/internal/logcopy"
+	"cordwood/fsm/access"
+	"cordwood/fsm/metadata"
+	"cordwood/transport/client"
+)
+
+// CreateOptions configures Create.
+type CreateOptions struct {
+	Spec    metadata.MirrorSpec // Create adds the cluster id
+	Replace bool
+	DryRun  bool
+	User    string // the SASL user on the target; empty if there is none
+}
+
+// Plan describes what a mirror will copy.
+type Plan struct {
+	Name      string         `json:"name"`
+	ClusterID string         `json:"clusterId"` // of the source
+	Created   bool           `json:"created"`
+	Topics    []PlannedTopic `json:"topics"`
+	Groups    int            `json:"groups"`
+	ACLs      int            `json:"acls"`
+	Warnings  []string       `json:"warnings"`
+	Problems  []string       `json:"problems"` // each prevents the creation
+}
+
+// PlannedTopic is a topic that the source has now.
+type PlannedTopic struct {
+	Name       string `json:"name"`
+	Source     string `json:"source"`
+	Partitions int32  `json:"partitions"`
+}
+
+// checker fills in a plan.
+type checker struct {
+	*Link
+	mu   sync.Mutex
+	plan Plan
+}
+
+func (c *checker) warn(format string, args ...any) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.plan.Warnings = append(c.plan.Warnings, fmt.Sprintf(format, args...))
+}
+
+func (c *checker) problem(errs ...error) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for _, err := range errs {
+		if err != nil {
+			c.plan.Problems = append(c.plan.Problems, err.Error())
+		}
+	}
+}
+
+// Create examines both clusters and stores the mirror, unless the plan has problems. State need not be set.
+func (l *Link) Create(ctx context.Context, opt CreateOptions) (*Plan, error) {
+	if err := l.Target.CheckImportLevel(ctx); err != nil {
+		return nil, fmt.Errorf("the cluster cannot import topics: %w", err)
+	}
+	var err error
+	if opt.Spec.ClusterID, err = l.Source.ClusterID(ctx); err != nil {
+		return nil, fmt.Errorf("source: %w", err)
+	}
+	switch err := l.Refresh(ctx); {
+	case errors.Is(err, kerr.ResourceNotFound):
+		l.State = new(client.MirrorState)
+	case err != nil:
+		return nil, err
+	case !opt.Replace:
+		return nil, client.Refused("mirror "+l.Name, kerr.DuplicateResource.Code, new("it already exists; --replace changes its definition"))
+	default:
+		if err := l.checkClusterID(opt.Spec.ClusterID); err != nil {
+			return nil, err
+		}
+	}
+	l.State.Spec = opt.Spec
+	c := &checker{Link: l, plan: Plan{Name: l.Name, ClusterID: opt.Spec.ClusterID, Topics: []PlannedTopic{}, Warnings: []string{},
+		Problems: []string{}}}
+	if err := c.check(ctx, opt.User); err != nil {
+		return nil, err
+	}
+	slices.Sort(c.plan.Warnings)
+	if slices.Sort(c.plan.Problems); opt.DryRun || len(c.plan.Problems) > 0 {
+		return &c.plan, nil
+	}
+	create := &metadata.CreateMirror{Name: l.Name, Spec: opt.Spec, Replace: opt.Replace, Request: NewRequestID()}
+	if _, err := l.Change(ctx, client.MirrorRequest{Create: create}); err != nil {
+		return nil, err
+	}
+	c.plan.Created = true
+	return &c.plan, nil
+}
+
+func (c *checker) check(ctx context.Context, user string) error {
+	warnings, err := checkVersions(ctx, c.Source)
+	if err != nil {
+		return err
+	}
+	c.plan.Warnings = append(c.plan.Warnings, warnings...)
+	targetID, err := c.Target.ClusterID(ctx)
+	if err != nil {
+		return err
+	}
+	if targetID == c.plan.ClusterID {
+		return fmt.Errorf("%w: the source and the target are the same cluster, %s", logcopy.ErrRefused, targetID)
+	}
+	source, err := c.sourceTopics(ctx)
+	if err != nil {
+		return err
+	}
+	names := c.checkNames(source)
+	if err := c.checkTopics(ctx, c.missingTopics(source)); err != nil {
+		return err
+	}
+	offsets, err := c.Source.CurrentGroupOffsets(ctx, func(name string) bool { return names[name] != "" })
+	groups := groupsOf(offsets)
+	if c.plan.Groups = len(groups); err != nil {
+		c.problem(fmt.Errorf("source: %w", err))
+	}
+	c.problem(c.checkSourcePermissions(ctx, slices.Sorted(maps.Keys(source))))
+	c.checkTargetPermissions(ctx, user, groups)
+	c.checkAccess(ctx, names, groups)
+	return ctx.Err()
+}
+
+// checkNames lists the topics, and returns their local names by source name.
+func (c *checker) checkNames(source map[string]logcopy.Topic) map[string]string {
+	names, known, sources := map[string]string{}, c.localNames(), map[string]string{}
+	for _, name := range slices.Sorted(maps.Keys(source)) {
+		if names[name] = known[name]; names[name] == "" {
+			names[name] = c.localName(name)
+		}
+		metric := metadata.MetricName(names[name]) // the cluster rejects names that differ only in dots and underscores
+		if other, taken := sources[metric]; taken {
+			c.problem(fmt.Errorf("%s and %s would both be mirrored as %s", other, name, names[name]))
+		}
+		sources[metric] = name
+		c.plan.Topics = append(c.plan.Topics, PlannedTopic{names[name], name, source[name].Partitions})
+	}
+	for from := range c.State.Spec.Rename {
+		if names[from] == "" {
+			c.problem(fmt.Errorf("cannot rename %s, which is not among the selected topics", from))
+		}
+	}
+	if len(source) == 0 {
+		c.warn("no topic is selected yet, or ACLs hide them all")
+	}
+	return names
+}
+
+func (c *checker) checkTopics(ctx context.Context, topics []logcopy.Topic) error {
+	configs, failed, err := c.Source.SomeConfigs(ctx, topicNames(topics))
+	if c.problem(failed...); err != nil {
+		return fmt.Errorf("source: %w", err)
+	}
+	return logcopy.Each(ctx, concurrentRequests, topics, func(ctx context.Context, t logcopy.Topic) error {
+		_, ignored, err := c.planTopic(ctx, t, configs[t.Name])
+		switch {
+		case errors.Is(err, kerr.TopicAlreadyExists):
+			err = fmt.Errorf("%w; use --exclude or --rename, or delete it", err)
+		case errors.Is(err, kerr.InvalidReplicationFactor):
+			err = fmt.Errorf("%w; choose another replication factor with --replication", err)
+		case errors.Is(err, kerr.InvalidConfig):
+			err = fmt.Errorf("%w; override it with -c KEY=VALUE", err)
+		}
+		c.problem(err)
+		for _, name := range ignored {
+			c.warn("%s: %s=%s is not copied, because it has no effect in Cordwood", t.Name, name, configs[t.Name].Values[name])
+		}
+		return nil
+	})
+}
+
+// checkAccess examines the ACLs, quotas and users.
+func (c *checker) checkAccess(ctx context.Context, topics map[string]string, groups []string) {
+	if logcopy.ACLScope(c.State.Spec.ACLs) != logcopy.ACLsNone {
+		acls, omitted, err := c.planACLs(ctx, topics, groups)
+		c.problem(err)
+		c.plan.ACLs, c.plan.Warnings = len(acls), append(c.plan.Warnings, omitted...)
+	}
+	quotas, err := c.Source.Quotas(ctx)
+	if c.State.Spec.Quotas && err != nil {
+		c.problem(fmt.Errorf("read the source's quotas: %w", err))
+	}
+	for _, q := range quotas {
+		if !c.State.Spec.Quotas {
+			c.warn("the quotas of %v are not copied without --quotas", q.Entity)
+		} else {
+			c.problem((&access.QuotaChange{Entity: q.Entity, Set: q.Limits}).Check())
+		}
+	}
+	there, err := c.Source.Accounts(ctx)
+	here, targetErr := c.Target.Accounts(ctx)
+	if err := errors.Join(err, targetErr); err != nil {
+		c.warn("the users to create are unknown: %v", err)
+		return
+	}
+	for _, user := range there {
+		if !slices.ContainsFunc(here, func(a client.Account) bool { return a.Name == user.Name }) {
+			c.warn("user %s must be created with cordwood user add: credentials cannot be exported", user.Name)
+		}
+	}
+}
+
+// checkVersions refuses a source before Kafka 2.3, and warns of one whose fetches have no topic ids.
+func checkVersions(ctx context.Context, source *logcopy.Conn) (warnings []string, err error) {
+	const firstFetch, fetchWithTopicIDs = 11, 13
+	var resp *kmsg.ApiVersionsResponse
+	err = source.Retry(ctx, func(ctx context.Context) (err error) {
+		req := kmsg.NewPtrApiVersionsRequest()
+		req.ClientSoftwareName, req.ClientSoftwareVersion = "cordwood", "mirror"
+		if resp, err = req.RequestWith(ctx, source); err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(resp.ErrorCode)
+	})
+	if err != nil {
+		return nil, fmt.Errorf("source: %w", err)
+	}
+	switch i := slices.IndexFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.Fetch.Int16() }); {
+	case i < 0 || resp.ApiKeys[i].MaxVersion < firstFetch:
+		return nil, fmt.Errorf("%w: the source is older than Kafka 2.3", logcopy.ErrRefused)
+	case resp.ApiKeys[i].MaxVersion < fetchWithTopicIDs:
+		return []string{"the source is older than Kafka 3.1 and has no topic ids in Fetch, so a re-created topic may go unnoticed"}, nil
+	}
+	return nil, nil
+}

@@ -1,0 +1,151 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+
+	"cordwood/cmd/cordwood/internal/logcopy"
+	"cordwood/logstore/record"
+	"cordwood/transport/client"
+)
+
+// inspection compares the topics to promote with their sources. It trusts nothing that the copier has reported, except its stops.
+type inspection struct {
+	names     []string
+	ends      map[logcopy.Partition]int64 // of the target
+	deleted   map[logcopy.Partition]int64 // the source's log start offsets that are above the target's
+	offsets   []logcopy.GroupOffset       // of the source, under the local names
+	blockers  []error
+	permanent bool // waiting will not help
+}
+
+func (i *inspection) block(format string, args ...any) {
+	i.blockers = append(i.blockers, fmt.Errorf(format, args...))
+}
+
+func (l *Link) inspect(ctx context.Context, topics []string) (*inspection, error) {
+	if err := l.Refresh(ctx); err != nil {
+		return nil, err
+	}
+	names, err := l.selectTopics(topics, false)
+	if err != nil {
+		return nil, err
+	}
+	source, err := l.sourceTopics(ctx)
+	if err != nil {
+		return nil, err
+	}
+	i := &inspection{names: names, ends: map[logcopy.Partition]int64{}, deleted: map[logcopy.Partition]int64{}}
+	if len(topics) == 0 {
+		for _, t := range l.missingTopics(source) {
+			i.block("topic %s is not mirrored yet: see cordwood mirror status", t.Name)
+		}
+	}
+	present := l.present(names, source)
+	for _, name := range names {
+		if t := l.State.Topics[name]; !slices.Contains(present, name) {
+			i.block("the source of %s was deleted or re-created: fail the topic over, or delete it", name)
+		} else if n := int(source[t.Source].Partitions); n != len(t.Partitions) {
+			i.block("%s has %d partitions, and its source %d", name, len(t.Partitions), n)
+		}
+	}
+	if l.inspectLogs(ctx, i, present); len(present) > 0 {
+		err = l.inspectGroups(ctx, i, present)
+	}
+	return i, err
+}
+
+func (l *Link) inspectLogs(ctx context.Context, i *inspection, names []string) {
+	source, target := l.partitions(names)
+	list := func(bound logcopy.Bound) (there, here []*logcopy.Listed) {
+		return bounds(ctx, l.Source, source, bound), bounds(ctx, l.Target, target, bound)
+	}
+	sourceEnds, ends := list(logcopy.HighWatermark)
+	sourceStable, stable := list(logcopy.LastStable)
+	sourceStarts, starts := list(logcopy.LogStart)
+	epochs := make([]*logcopy.EpochEnd, len(source))
+	for n, p := range target {
+		epochs[n] = &logcopy.EpochEnd{Item: logcopy.Item{Partition: source[n]}, Epoch: max(0, l.stateOf(p).SourceEpoch)}
+	}
+	l.Source.EpochEnds(ctx, epochs)
+	for n, p := range target {
+		stored, end := l.stateOf(p), ends[n].Offset
+		valid, err := stillValid(epochs[n], sourceStarts[n], end)
+		err = cmp.Or(err, sourceEnds[n].Err, sourceStable[n].Err, sourceStarts[n].Err)
+		switch targetErr := cmp.Or(ends[n].Err, stable[n].Err, starts[n].Err); {
+		case stored.Stop != nil:
+			i.block("%s has stopped as %s: %s", p, stored.Stop.Reason, stored.Stop.Detail)
+			i.permanent = true
+		case err != nil:
+			i.block("%s: source: %w", p, err)
+		case targetErr != nil:
+			i.block("%s: %w", p, targetErr)
+		case !valid && stored.SourceEpoch != record.NoEpoch:
+			i.block("%s has diverged from its source", p)
+		case end != sourceEnds[n].Offset:
+			i.block("%s ends at offset %d, and its source at %d", p, end, sourceEnds[n].Offset)
+		case sourceStable[n].Offset < end:
+			i.block("%s: the source has an open transaction from offset %d on", p, sourceStable[n].Offset)
+		case stable[n].Offset < end && stable[n].Offset >= sourceStarts[n].Offset:
+			i.block("%s has an open transaction from offset %d on", p, stable[n].Offset)
+		case starts[n].Offset < sourceStarts[n].Offset:
+			i.deleted[p] = sourceStarts[n].Offset
+		}
+		i.ends[p] = end
+	}
+}
+
+// inspectGroups reads the source's group offsets, and finds the groups that still consume the topics.
+func (l *Link) inspectGroups(ctx context.Context, i *inspection, names []string) error {
+	selected := map[string]bool{}
+	for _, name := range names {
+		selected[l.State.Topics[name].Source] = true
+	}
+	var offsets []logcopy.GroupOffset
+	err := step(ctx, func(ctx context.Context) (err error) {
+		offsets, err = l.Source.GroupOffsets(ctx, func(name string) bool { return selected[name] }, 0)
+		return err
+	})
+	if err != nil {
+		i.block("source: %w", err)
+		return ctx.Err()
+	}
+	i.offsets = l.localOffsets(offsets, i.ends)
+	withOffsets := groupsOf(offsets)
+	conn := l.Source.WithGaps(nil) // GroupOffsets has just heard from every coordinator
+	groups, err := conn.Groups(ctx)
+	if err != nil {
+		i.block("source: list groups: %w", err)
+	}
+	for _, g := range groups {
+		_, hasOffsets := slices.BinarySearch(withOffsets, g.Name)
+		if consumes, err := consumes(ctx, conn, g, hasOffsets, selected); err != nil {
+			i.block("source: group %s: %w", g.Name, err)
+		} else if consumes {
+			i.block("group %s still has members on the source: stop them", g.Name)
+		}
+	}
+	return ctx.Err()
+}
+
+// consumes reports whether a group may be consuming one of the topics. Where its assignment is unknown, its offsets decide.
+func consumes(ctx context.Context, c *client.Client, listed client.ListedGroup, hasOffsets bool, topics map[string]bool) (bool, error) {
+	switch {
+	case listed.State == "Empty" || listed.State == "Dead":
+		return false, nil
+	case listed.State != "" && (listed.State != "Stable" || listed.ProtocolType != "consumer"): // Kafka lists no state before 2.6
+		return hasOffsets, nil
+	}
+	described, err := c.DescribeGroups(ctx, listed.Name)
+	if errors.As(err, new(*client.NoGroupError)) {
+		return false, nil
+	} else if err != nil {
+		return false, err
+	}
+	g := &described[0]
+	assigned := slices.ContainsFunc(g.Partitions, func(p client.GroupPartition) bool { return p.Member != "" && topics[p.Topic] })
+	return assigned || len(g.Members) > 0 && g.State != "Stable" && hasOffsets, nil
+}

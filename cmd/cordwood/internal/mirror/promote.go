@@ -1,0 +1,149 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+	"time"
+
+	"cordwood/cmd/cordwood/internal/logcopy"
+	"cordwood/transport/client"
+)
+
+const inspectInterval = 250 * time.Millisecond
+
+// PromoteOptions configures Promote.
+type PromoteOptions struct {
+	Topics []string      // empty: all
+	Settle time.Duration // for which both clusters must be equal and unchanged
+	Wait   time.Duration // for that to begin
+	DryRun bool          // inspect once, and change nothing
+	Meter  *logcopy.Meter
+}
+
+// Promotion is the result of Promote.
+type Promotion struct {
+	Topics   []string `json:"topics"`
+	DryRun   bool     `json:"dryRun"`
+	Groups   int      `json:"groups"` // with offsets in those topics
+	Warnings []string `json:"warnings"`
+}
+
+// BlockedError lists why topics cannot be promoted. It is logcopy.ErrRefused for errors.Is.
+type BlockedError struct{ Blockers []error }
+
+func (e *BlockedError) Error() string {
+	return "nothing was promoted: " + strings.Join(problemTexts(e.Blockers), "; ")
+}
+
+func (e *BlockedError) Unwrap() error { return logcopy.ErrRefused }
+
+// Promote makes topics writable, all or none, once the source is idle and everything has been copied.
+//
+// It claims the topics and commits the final group offsets itself. The coordinators then reject whatever a delayed or paused copier still
+// sends, even before they learn of the promotion.
+func (l *Link) Promote(ctx context.Context, opt PromoteOptions) (*Promotion, error) {
+	settled, err := l.awaitSettled(ctx, opt)
+	if err != nil {
+		return nil, err
+	}
+	result := &Promotion{Topics: append([]string{}, settled.names...), DryRun: opt.DryRun, Groups: len(groupsOf(settled.offsets)),
+		Warnings: []string{}}
+	if opt.DryRun || len(settled.names) == 0 {
+		return result, nil
+	}
+	opt.Meter.Begin("copying configs, ACLs and group offsets", 0)
+	claimed, err := l.claim(ctx, settled.names)
+	if err != nil {
+		return nil, err
+	}
+	if result.Warnings, err = l.finishCopy(ctx, settled); err != nil {
+		return nil, err
+	}
+	last, err := l.inspect(ctx, opt.Topics)
+	switch {
+	case err != nil:
+		return nil, err
+	case len(last.blockers) > 0:
+		return nil, &BlockedError{last.blockers}
+	case !last.equals(settled):
+		return nil, &BlockedError{[]error{errSourceActive}}
+	}
+	opt.Meter.Begin("promoting", 0)
+	return result, l.Target.Promote(ctx, claimed)
+}
+
+var errSourceActive = errors.New("records or group offsets are still being written to the source: stop its clients")
+
+// awaitSettled returns an inspection without blockers that has not changed for opt.Settle.
+func (l *Link) awaitSettled(ctx context.Context, opt PromoteOptions) (*inspection, error) {
+	var first *inspection
+	for deadline, since := time.Now().Add(opt.Wait), time.Now(); ; {
+		now, err := l.inspect(ctx, opt.Topics)
+		switch {
+		case err != nil:
+			return nil, err
+		case len(now.blockers) == 0 && (opt.DryRun || len(now.names) == 0):
+			return now, nil
+		case len(now.blockers) > 0 && (opt.DryRun || now.permanent || time.Now().After(deadline)):
+			return nil, &BlockedError{now.blockers}
+		case len(now.blockers) > 0:
+			first = nil
+			opt.Meter.Begin("waiting: "+now.blockers[0].Error(), 0)
+		case first != nil && !now.equals(first) && time.Now().After(deadline):
+			return nil, &BlockedError{[]error{errSourceActive}}
+		case first == nil || !now.equals(first):
+			first, since = now, time.Now()
+			opt.Meter.Begin(fmt.Sprintf("checking that the source stays idle for %s", opt.Settle), 0)
+		case time.Since(since) >= opt.Settle:
+			return now, nil
+		}
+		if !client.Pause(ctx, inspectInterval) {
+			return nil, ctx.Err()
+		}
+	}
+}
+
+// finishCopy copies all but records a last time.
+func (l *Link) finishCopy(ctx context.Context, settled *inspection) (warnings []string, err error) {
+	_, blockers, err := l.copyConfigs(ctx, settled.names)
+	if err != nil {
+		return nil, err
+	}
+	err = errors.Join(l.copyACLs(ctx, l.State.Epoch, groupsOf(settled.offsets)), l.copyQuotas(ctx), l.raiseLogStarts(ctx, settled.logStarts(l)))
+	if err != nil {
+		return nil, err
+	}
+	// A group that has members here may already have its offsets. All others are committed, to give them the new import epoch.
+	have, err := l.Target.CurrentGroupOffsets(ctx, func(name string) bool { return slices.Contains(settled.names, name) })
+	if err != nil {
+		return nil, err
+	}
+	outcome := l.commit(ctx, settled.offsets)
+	for _, o := range have {
+		delete(outcome.left, o)
+	}
+	if blockers = append(blockers, outcome.failed...); len(outcome.left) > 0 {
+		outcome = l.commit(ctx, slices.DeleteFunc(slices.Clone(settled.offsets), func(o logcopy.GroupOffset) bool { return !outcome.left[o] }))
+		blockers, warnings = slices.Concat(blockers, outcome.failed, outcome.busy), problemTexts(outcome.own)
+	}
+	if len(blockers) > 0 {
+		return nil, &BlockedError{blockers}
+	}
+	return append([]string{}, warnings...), nil
+}
+
+func (i *inspection) equals(other *inspection) bool {
+	return maps.Equal(i.ends, other.ends) && slices.Equal(i.offsets, other.offsets)
+}
+
+// logStarts returns the log start offsets that the target has yet to follow, with the current import epochs.
+func (i *inspection) logStarts(l *Link) (starts []logStart) {
+	for p, offset := range i.deleted {
+		starts = append(starts, logStart{p, l.importRef(p.Topic).Epoch, offset})
+	}
+	return starts
+}

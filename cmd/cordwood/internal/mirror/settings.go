@@ -1,0 +1,167 @@
+package mirror
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"math"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/cmd/cordwood/internal/logcopy"
+	"cordwood/fsm/access"
+	"cordwood/fsm/metadata"
+	"cordwood/transport/client"
+)
+
+// configure copies configs, ACLs and quotas when they are due, and for a topic that has none yet. Such a topic gets no records until then.
+func (c *copier) configure(ctx context.Context, source map[string]logcopy.Topic, due bool, found *findings) {
+	names := c.present(c.readOnlyTopics(), source)
+	if due || slices.ContainsFunc(names, func(name string) bool { return !c.topics[name].configured }) {
+		var configs map[string]logcopy.Configs
+		var accessErr error
+		var unsettled findings
+		unsettled.add(step(ctx, func(ctx context.Context) error {
+			accessErr = c.copyACLs(ctx, c.epoch, c.offsets.groups)
+			return errors.Join(accessErr, c.copyQuotas(ctx))
+		}))
+		unsettled.add(step(ctx, func(ctx context.Context) (err error) {
+			var failed []error
+			configs, failed, err = c.copyConfigs(ctx, names)
+			unsettled.add(failed...)
+			return err
+		}))
+		c.unsettled = unsettled.problems
+		c.mu.Lock()
+		for _, name := range names {
+			// A new topic's DENYs must exist before it has records to protect.
+			t := c.topics[name]
+			if accessErr == nil || slices.ContainsFunc(t.partitions, func(p *partition) bool { return !p.firstImport.IsZero() }) {
+				t.configure(configs[c.State.Topics[name].Source].Values)
+			}
+		}
+		c.mu.Unlock()
+	}
+	found.add(c.unsettled...)
+}
+
+// configure takes the source's configs; nil if they are unknown.
+func (t *topic) configure(source map[string]string) {
+	if source == nil {
+		return
+	}
+	ms, _ := strconv.ParseInt(source[metadata.SettingDeleteRetentionMS], 10, 64) // 0, the strictest, if the source does not say
+	t.configured, t.deleteRetention = true, time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond)))*time.Millisecond
+	t.compacted = slices.Contains(metadata.SplitList(source[metadata.SettingCleanupPolicy]), "compact")
+}
+
+// copyConfigs gives read-only topics the effective configs of their sources, which it returns by source name. failed has the errors of
+// single topics.
+func (l *Link) copyConfigs(ctx context.Context, names []string) (source map[string]logcopy.Configs, failed []error, err error) {
+	var sourceNames []string
+	for _, name := range names {
+		sourceNames = append(sourceNames, l.State.Topics[name].Source)
+	}
+	if source, failed, err = l.Source.SomeConfigs(ctx, sourceNames); err != nil {
+		return nil, nil, fmt.Errorf("source: %w", err)
+	}
+	target, unknown, err := l.Target.SomeConfigs(ctx, names)
+	if err != nil {
+		return source, failed, err
+	}
+	for i, name := range names {
+		have, described := target[name]
+		want, _ := source[sourceNames[i]].Portable(have.Values)
+		maps.Copy(want, l.State.Spec.Configs)
+		maps.DeleteFunc(want, func(key, value string) bool { return key == metadata.SettingCommitRule || have.Values[key] == value })
+		if !described || len(want) == 0 {
+			continue
+		}
+		if err := l.Target.SetImportedConfigs(ctx, name, l.importRef(name).Epoch, want); err != nil {
+			failed = append(failed, err)
+		}
+	}
+	return source, append(failed, unknown...), nil
+}
+
+// planACLs returns the ACLs that the target should have for some topics and groups, and describes the source's others. It refuses a
+// target that would not enforce them. topics maps the source's names to the local ones.
+func (l *Link) planACLs(ctx context.Context, topics map[string]string, groups []string) (acls []access.Rule, omitted []string, err error) {
+	source, err := l.Source.AccessRules(ctx, client.AnyRule())
+	if errors.Is(err, kerr.SecurityDisabled) || err == nil && len(source) == 0 {
+		return nil, nil, nil
+	}
+	if err != nil {
+		return nil, nil, fmt.Errorf("read the source's ACLs (--acls none leaves them out): %w", err)
+	}
+	if err := l.Target.CheckEnforcesACLs(ctx); err != nil {
+		return nil, nil, err
+	}
+	return logcopy.ACLScope(l.State.Spec.ACLs).Select(source, topics, groups)
+}
+
+// copyACLs makes the mirror's ACLs follow the source's, as the copier of an epoch. groups are those with offsets in its topics.
+func (l *Link) copyACLs(ctx context.Context, epoch uint64, groups []string) error {
+	if logcopy.ACLScope(l.State.Spec.ACLs) == logcopy.ACLsNone {
+		return nil
+	}
+	groups = slices.Clone(groups)
+	for _, acl := range l.State.ACLs { // a group keeps its ACLs while its offsets cannot be read
+		if acl.Kind == kmsg.ACLResourceTypeGroup && acl.Pattern == kmsg.ACLResourcePatternTypeLiteral && acl.Name != access.AnyName {
+			groups = append(groups, acl.Name)
+		}
+	}
+	wanted, _, err := l.planACLs(ctx, l.localNames(), groups)
+	if err != nil || len(wanted)+len(l.State.ACLs) == 0 {
+		return err
+	}
+	have, err := l.Target.AccessRules(ctx, client.AnyRule())
+	if err != nil {
+		return err
+	}
+	if slices.SortFunc(have, access.Compare); allIn(wanted, have) && allIn(l.State.ACLs, wanted) {
+		return nil
+	}
+	_, err = l.Change(ctx, client.MirrorRequest{Update: &metadata.UpdateMirror{Name: l.Name, Epoch: epoch, ACLs: &wanted}})
+	return err
+}
+
+// allIn reports whether a sorted list has all of the given ACLs.
+func allIn(acls, sorted []access.Rule) bool {
+	return !slices.ContainsFunc(acls, func(acl access.Rule) bool {
+		_, found := slices.BinarySearchFunc(sorted, acl, access.Compare)
+		return !found
+	})
+}
+
+// copyQuotas sets the source's quotas until the cut-over begins. It removes none.
+func (l *Link) copyQuotas(ctx context.Context) error {
+	if !l.State.Spec.Quotas || l.State.AnyPromoted() {
+		return nil
+	}
+	source, err := l.Source.Quotas(ctx)
+	if err != nil {
+		return fmt.Errorf("read the source's quotas: %w", err)
+	}
+	target, err := l.Target.Quotas(ctx)
+	if err != nil {
+		return fmt.Errorf("read the quotas: %w", err)
+	}
+	have := map[access.Entity]map[string]float64{}
+	for _, q := range target {
+		have[q.Entity] = q.Limits
+	}
+	var failed []error
+	for _, q := range source {
+		maps.DeleteFunc(q.Limits, func(key string, limit float64) bool { return have[q.Entity][key] == limit })
+		if len(q.Limits) > 0 {
+			failed = append(failed, l.Target.SetQuotas(ctx, access.QuotaChange{Entity: q.Entity, Set: q.Limits}))
+		}
+	}
+	return errors.Join(failed...)
+}

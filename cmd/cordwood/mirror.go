@@ -1,0 +1,124 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cordwood/cmd/cordwood/internal/logcopy"
+	"cordwood/cmd/cordwood/internal/mirror"
+	"cordwood/fsm/metadata"
+	"cordwood/transport/client"
+)
+
+// The limits of --interval. A slower copier would count as silent.
+const minMirrorInterval, maxMirrorInterval = 100 * time.Millisecond, 20 * time.Second
+
+func newMirrorCommand(a *app) *cobra.Command {
+	return group("mirror", "Copy topics from Kafka or Cordwood at the same offsets, to migrate or as a standby", []string{"mirrors"},
+		newMirrorCreate(a),
+		newMirrorRun(a),
+		newMirrorPromote(a),
+		newMirrorFailover(a),
+		newMirrorResume(a),
+		newMirrorDelete(a),
+	)
+}
+
+// mirrorFailure adds the exit code to an error.
+func mirrorFailure(err error) error {
+	if _, decided := errors.AsType[*failure](err); !decided && (errors.Is(err, logcopy.ErrRefused) || errors.Is(err, metadata.ErrLevel)) {
+		return &failure{code: exitRefused, err: err}
+	}
+	return err
+}
+
+// showOnce is show for a command that must not be repeated.
+func (a *app) showOnce(ctx context.Context, run func(context.Context) (view, error)) error {
+	if a.watch > 0 {
+		return usage("of the mirror commands, only status supports --watch")
+	}
+	return a.show(ctx, nil, run)
+}
+
+func newMirrorRun(a *app) *cobra.Command {
+	var source sourceFlags
+	var opt mirror.RunOptions
+	var rate string
+	cmd := &cobra.Command{Use: "run NAME", Short: "Copy records, group offsets, configs and ACLs until stopped",
+		Long: "Run the copier of a mirror, under a supervisor. It keeps no state, and takes over from any earlier copier, which then exits " +
+			"with 7. SIGINT and SIGTERM end it with 0.",
+		Example: "  cordwood mirror run old --rate 50MiB", Args: takes(1, 1, "the name of a mirror"),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if opt.Interval < minMirrorInterval || opt.Interval > maxMirrorInterval {
+				return usage(fmt.Sprintf("--interval must be from %s to %s", minMirrorInterval, maxMirrorInterval))
+			}
+			if opt.Rate, err = byteRate(rate); err != nil {
+				return err
+			}
+			opt.Log = func(format string, args ...any) {
+				a.note("%s %s", time.Now().UTC().Format(time.RFC3339), fmt.Sprintf(format, args...))
+			}
+			err = a.showOnce(cmd.Context(), func(ctx context.Context) (view, error) {
+				return a.withLink(ctx, &source, args[0], func(l *mirror.Link) (view, error) { return nil, l.Run(ctx, opt) })
+			})
+			if cmd.Context().Err() != nil {
+				return nil //nolint:nilerr // a signal is how a copier is meant to end
+			}
+			return err
+		}}
+	cmd.Flags().StringVar(&rate, "rate", "", "Limit in bytes per second, such as 50MiB")
+	cmd.Flags().DurationVar(&opt.Interval, "interval", 5*time.Second, "How often topics and group offsets are read, and the lag is reported")
+	return source.register(cmd)
+}
+
+// mirrorChangeView is the result of a command that only changes the mirror's state.
+type mirrorChangeView struct {
+	APIVersion string `json:"apiVersion"`
+	Name       string `json:"name"`
+	Result     string `json:"result"`
+}
+
+func (v *mirrorChangeView) table(w io.Writer, _ bool) {
+	_, _ = fmt.Fprintf(w, "mirror %s: %s\n", v.Name, v.Result)
+}
+func (v *mirrorChangeView) names() []string { return []string{v.Name} }
+
+func (a *app) changeMirror(ctx context.Context, name string, q client.MirrorRequest, result string) error {
+	return a.showOnce(ctx, func(ctx context.Context) (view, error) {
+		return a.withTarget(ctx, name, func(l *mirror.Link) (view, error) {
+			if _, err := l.Change(ctx, q); err != nil {
+				return nil, err
+			}
+			return &mirrorChangeView{apiVersion, name, result}, nil
+		})
+	})
+}
+
+func newMirrorResume(a *app) *cobra.Command {
+	resume := &metadata.ResumeMirror{}
+	cmd := a.shaped(&cobra.Command{Use: "resume NAME TOPIC", Short: "Continue copying the stopped partitions of a topic",
+		Long: "Continue copying the stopped partitions of a topic. One that has missed records needs --accept-loss, and one that has " +
+			"diverged cannot be resumed. A partition stops again if the cause remains.",
+		Example: "  cordwood mirror resume old orders --accept-loss", Args: takes(2, 2, "the name of a mirror, and a topic"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			resume.Name, resume.Topic, resume.Request = args[0], args[1], mirror.NewRequestID()
+			return a.changeMirror(cmd.Context(), args[0], client.MirrorRequest{Resume: resume}, "resumed "+args[1])
+		}}, &mirrorChangeView{})
+	cmd.Flags().BoolVar(&resume.AcceptLoss, "accept-loss", false, "Skip the records, tombstones or markers that the source no longer has")
+	return cmd
+}
+
+func newMirrorDelete(a *app) *cobra.Command {
+	return a.shaped(&cobra.Command{Use: "delete NAME", Aliases: []string{"rm"}, Short: "Delete a mirror that has no read-only topics",
+		Long:    "Delete a mirror whose topics are all promoted or deleted. Its topics, group offsets and ACLs stay, and its copier exits.",
+		Example: "  cordwood mirror delete old", Args: takes(1, 1, "the name of a mirror"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			q := client.MirrorRequest{Delete: &metadata.DeleteMirror{Name: args[0], Request: mirror.NewRequestID()}}
+			return a.changeMirror(cmd.Context(), args[0], q, "deleted")
+		}}, &mirrorChangeView{})
+}

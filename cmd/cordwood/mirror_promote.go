@@ -1,0 +1,132 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cordwood/cmd/cordwood/internal/logcopy"
+	"cordwood/cmd/cordwood/internal/mirror"
+)
+
+func newMirrorPromote(a *app) *cobra.Command {
+	var source sourceFlags
+	opt := mirror.PromoteOptions{Meter: new(logcopy.Meter)}
+	cmd := a.shaped(&cobra.Command{Use: "promote NAME [TOPIC...]", Short: "Make topics writable once everything has been copied",
+		Long: "Cut over: make the given topics writable, or all. Stop the source's clients first. It waits until both clusters hold the same " +
+			"records, no transaction is open and no group consumes the topics, copies the group offsets, and promotes all topics at once. " +
+			"Otherwise it exits with 7 and lists what is in the way.",
+		Example: "  cordwood mirror promote old\n  cordwood mirror promote old orders payments --dry-run",
+		Args:    takes(1, -1, "the name of a mirror, and optionally topics"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if opt.Topics = args[1:]; opt.Settle < 0 || opt.Wait < 0 {
+				return usage("--settle and --wait cannot be negative")
+			}
+			return a.showOnce(cmd.Context(), func(ctx context.Context) (view, error) {
+				return a.withLink(ctx, &source, args[0], func(l *mirror.Link) (view, error) {
+					defer a.reportProgress(ctx, opt.Meter)()
+					promotion, err := l.Promote(ctx, opt)
+					if err != nil {
+						return nil, err
+					}
+					a.warnings("warning: ", promotion.Warnings)
+					return &mirrorPromotedView{apiVersion, *promotion}, nil
+				})
+			})
+		}}, &mirrorPromotedView{})
+	cmd.Flags().DurationVar(&opt.Settle, "settle", 10*time.Second, "How long the source must stay idle")
+	cmd.Flags().DurationVar(&opt.Wait, "wait", time.Minute, "Time limit for the copier to catch up and for groups to leave the source")
+	cmd.Flags().BoolVar(&opt.DryRun, "dry-run", false, "Only check, once")
+	return source.register(cmd)
+}
+
+type mirrorPromotedView struct {
+	APIVersion string `json:"apiVersion"`
+	mirror.Promotion
+}
+
+func (v *mirrorPromotedView) table(w io.Writer, _ bool) {
+	verb := "promoted"
+	if v.DryRun {
+		verb = "ready to promote"
+	}
+	_, _ = fmt.Fprintf(w, "%s %s, with the offsets of %s\n", verb, count(len(v.Topics), "topic"), count(v.Groups, "group"))
+}
+
+func (v *mirrorPromotedView) names() []string { return v.Topics }
+
+func newMirrorFailover(a *app) *cobra.Command {
+	var yes, dryRun bool
+	cmd := a.shaped(&cobra.Command{Use: "failover NAME [TOPIC...]", Short: "Make topics writable as they are, when the source is lost",
+		Long: "Make the given topics writable, or all, without the source or the copier. Records that were not copied are lost, and open " +
+			"transactions are aborted, which can split one across partitions. It cannot be undone.",
+		Example: "  cordwood mirror failover old --dry-run\n  cordwood mirror failover old --yes",
+		Args:    takes(1, -1, "the name of a mirror, and optionally topics"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			what := fmt.Sprintf("Failing over mirror %s abandons the records that were not copied", args[0])
+			if err := a.confirm(cmd.Context(), yes || dryRun, what); err != nil {
+				return err
+			}
+			return a.showOnce(cmd.Context(), func(ctx context.Context) (view, error) {
+				return a.withTarget(ctx, args[0], func(l *mirror.Link) (view, error) {
+					result, err := l.Failover(ctx, args[1:], dryRun)
+					if err != nil {
+						return nil, err
+					}
+					return &mirrorFailoverView{apiVersion, *result}, nil
+				})
+			})
+		}}, &mirrorFailoverView{})
+	cmd.Flags().BoolVarP(&yes, "yes", "y", false, "Do not prompt for confirmation")
+	cmd.Flags().BoolVar(&dryRun, "dry-run", false, "Only show what would be left behind")
+	return cmd
+}
+
+type mirrorFailoverView struct {
+	APIVersion string `json:"apiVersion"`
+	mirror.FailoverResult
+}
+
+func (v *mirrorFailoverView) table(w io.Writer, _ bool) {
+	if len(v.Partitions) > 0 {
+		_, _ = fmt.Fprintln(w, "PARTITION\tEND\tLAG\tNOTES")
+	}
+	for _, p := range v.Partitions {
+		end, notes := strconv.FormatInt(p.End, 10), []string{}
+		if p.End < 0 {
+			end, notes = "-", append(notes, "no leader responds")
+		}
+		if p.NeverCaughtUp {
+			notes = append(notes, "never caught up")
+		}
+		if p.Stopped != "" {
+			notes = append(notes, "stopped as "+p.Stopped)
+		}
+		if p.AbortedFrom >= 0 {
+			notes = append(notes, fmt.Sprintf("open transactions from offset %d on are aborted", p.AbortedFrom))
+		}
+		_, _ = fmt.Fprintf(w, "%s/%d\t%s\t%d\t%s\n", p.Topic, p.Partition, end, p.Lag, dash(strings.Join(notes, "; ")))
+	}
+	verb := "failed over"
+	if v.DryRun {
+		verb = "would fail over"
+	}
+	_, _ = fmt.Fprintf(w, "%s %s\n", verb, count(len(v.Topics), "topic"))
+	if v.CheckedAt.IsZero() {
+		_, _ = fmt.Fprintln(w, "the lag was never measured")
+	} else {
+		_, _ = fmt.Fprintf(w, "the lag was %d at %s; later records may be missing too\n", v.Lag, v.CheckedAt.Format(time.RFC3339))
+	}
+	if v.OffsetsAt.IsZero() {
+		_, _ = fmt.Fprintln(w, "group offsets were never copied completely")
+	} else {
+		_, _ = fmt.Fprintf(w, "groups resume at their offsets of %s\n", v.OffsetsAt.Format(time.RFC3339))
+	}
+}
+
+func (v *mirrorFailoverView) names() []string { return v.Topics }
