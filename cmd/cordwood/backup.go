@@ -17,7 +17,10 @@ import (
 	"cordwood/fsm/metadata"
 )
 
-const maxParallel = 64
+const (
+	maxParallel      = 64
+	incompletePrefix = "not a complete backup (running, interrupted, partly pruned, or its manifest is lost): "
+)
 
 // backupFlags are the flags that the backup commands share.
 type backupFlags struct {
@@ -31,7 +34,7 @@ func newBackupCommand(a *app) *cobra.Command {
 	cmd := group("backup", "Back up topics to a directory or S3, and restore them at the same offsets", nil,
 		newBackupCreate(a, f), newBackupList(a, f), newBackupVerify(a, f), newBackupRestore(a, f), newBackupPrune(a, f))
 	flags := cmd.PersistentFlags()
-	flags.DurationVar(&f.store.Timeout, "store-timeout", 2*time.Minute, "Time limit for reading or writing one object")
+	flags.DurationVar(&f.store.Timeout, "store-timeout", 2*time.Minute, "Time limit for one read, write or listing, including retries")
 	flags.StringVar(&f.store.S3.Endpoint, "s3-endpoint", "", "URL of the S3 service; required for s3:// (AWS_ENDPOINT_URL_S3)")
 	flags.StringVar(&f.store.S3.Region, "s3-region", "", "Region of the bucket (AWS_REGION)")
 	flags.StringVar(&f.store.S3.CAFile, "s3-ca", "", "PEM file with the CA of the S3 service (AWS_CA_BUNDLE)")
@@ -44,7 +47,7 @@ func newBackupCommand(a *app) *cobra.Command {
 // copies adds the flags of a command that reads or writes records.
 func (f *backupFlags) copies(cmd *cobra.Command) *cobra.Command {
 	cmd.Flags().StringVar(&f.rate, "rate", "", "Limit in bytes per second, such as 50MiB")
-	cmd.Flags().IntVar(&f.parallel, "parallel", f.parallel, "Partitions or objects at a time; each needs up to 20 MiB of memory")
+	cmd.Flags().IntVar(&f.parallel, "parallel", f.parallel, "Partitions or objects at a time; each needs up to 40 MiB of memory")
 	return cmd
 }
 
@@ -90,19 +93,20 @@ func backupFailure(err error) error {
 		f.code = exitNotFound
 	case errors.Is(err, fs.ErrPermission):
 		f.code = exitUnauthorised
-	case errors.Is(err, store.ErrTimeout):
+	case errors.Is(err, store.ErrUnavailable):
 		f.code = exitUnreachable
 	case errors.Is(err, backup.ErrRefused), errors.Is(err, metadata.ErrLevel):
 		f.code = exitRefused
 	case errors.Is(err, kerr.TopicAlreadyExists):
-		f.hint = "restore never writes to an existing topic: use --rename or --topics, or delete it. An unfinished restore needs the same flags"
+		f.hint = "restore never writes to an existing topic: use --rename or --topics, or delete it. " +
+			"An unfinished restore needs the same flags and backup id"
 	case errors.Is(err, kerr.InvalidReplicationFactor):
 		f.hint = "choose another replication factor with --replication"
 	case errors.Is(err, kerr.InvalidConfig):
 		f.hint = "override a topic config with -c KEY=VALUE"
 	}
-	if errors.As(err, new(*backup.UnfinishedError)) {
-		f.hint = "the new topics stay read-only: repeat the command to continue, or delete them"
+	if unfinished := (*backup.UnfinishedError)(nil); errors.As(err, &unfinished) {
+		f.hint = "the restore is unfinished: repeat the command with backup id " + unfinished.ID + " to continue, or delete the new topics"
 	}
 	return f
 }
@@ -158,7 +162,7 @@ func newBackupList(a *app, f *backupFlags) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				a.warnings("running, interrupted or partly pruned: ", catalog.Incomplete)
+				a.warnings(incompletePrefix, catalog.Incomplete)
 				return &backupListView{apiVersion, catalog.Backups}, catalog.Err()
 			})
 		}}, &backupListView{})
@@ -174,7 +178,7 @@ func newBackupVerify(a *app, f *backupFlags) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				if len(verified.Problems) > 0 {
+				if a.warnings(incompletePrefix, verified.Incomplete); len(verified.Problems) > 0 {
 					err = exit(exitLost)
 				}
 				return &backupVerifiedView{apiVersion, *verified}, err
@@ -204,7 +208,7 @@ func newBackupPrune(a *app, f *backupFlags) *cobra.Command {
 		}}, &backupPrunedView{})
 	cmd.Flags().IntVar(&opt.KeepFull, "keep-full", 0, "Full backups to keep for each cluster and topic selection")
 	cmd.Flags().DurationVar(&opt.IncompleteAfter, "incomplete-after", 0,
-		"Also delete what an interrupted full backup or prune has left, once it is this old")
+		"Also delete what an interrupted backup or prune has left, once it is this old")
 	cmd.Flags().BoolVar(&opt.DryRun, "dry-run", false, "Only show what would be deleted")
 	return cmd
 }

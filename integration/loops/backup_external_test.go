@@ -53,7 +53,7 @@ func TestBackupToMinIOSurvivesTheCluster(t *testing.T) {
 	endpoint := startMinIO(t)
 	location := func(bucket, secret string) string {
 		file := secretFile(t, "[default]\naws_access_key_id = cordwood\naws_secret_access_key = "+secret+"\n")
-		return fmt.Sprintf("s3://%s/some/prefix --s3-endpoint %s --s3-credentials %s", bucket, endpoint, file)
+		return fmt.Sprintf("s3://%s/some/a+b=ü/ --s3-endpoint %s --s3-credentials %s", bucket, endpoint, file)
 	}
 	url := location("backups", minioSecret)
 	source := start(t, 3, harness.Options{})

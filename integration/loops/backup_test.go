@@ -4,6 +4,7 @@ package loops
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"os"
 	"os/exec"
@@ -44,7 +45,7 @@ func cliCommand(t *testing.T, seeds []string, format string, args ...any) *exec.
 
 func kafkaClient(t *testing.T, seeds []string, opts ...kgo.Opt) *kgo.Client {
 	c, err := kgo.NewClient(append(opts, kgo.SeedBrokers(seeds...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
-		kgo.MetadataMinAge(100*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond))...)
+		kgo.MetadataMinAge(100*time.Millisecond), kgo.FetchMaxWait(100*time.Millisecond), kgo.UnknownTopicRetries(600))...)
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	return c
@@ -252,8 +253,8 @@ func TestInterruptedRestoreResumes(t *testing.T) {
 	require.NoError(t, admin.CommitAllOffsets(t.Context(), "early", kadm.Offsets{"copy": {0: {Topic: "copy", At: 7, LeaderEpoch: -1}}}))
 	require.NoError(t, c.Kill(c.Node(describe(t, c, "copy")[1].Leader)))
 	require.Contains(t, cli(t, seeds, 8, restore, dir), "offsets of group early in copy: it has committed offsets of its own")
-	require.Equal(t, want, content(t, seeds, "copy"))
-	early, err := admin.FetchOffsets(t.Context(), "early")
+	require.Equal(t, want, content(t, responsiveAddrs(c), "copy"))
+	early, err := kadm.NewClient(kafkaClient(t, responsiveAddrs(c))).FetchOffsets(t.Context(), "early")
 	require.NoError(t, err)
 	require.EqualValues(t, 7, early["copy"][0].At)
 }
@@ -270,7 +271,64 @@ func TestRestoreRefusesExpiredRecordsAndUnenforcedACLs(t *testing.T) {
 	cli(t, seeds, 0, "backup create %s", dir)
 	require.Contains(t, cli(t, seeds, 7, "backup restore %s --rename old=new", dir), "older than its retention.ms=3600000")
 	cli(t, seeds, 4, "topic describe new")
+
+	// A rerun checks again, because records expire while a restore is interrupted.
+	killed := cliCommand(t, seeds, "backup restore %s --rename old=late --allow-expired --rate 1", dir)
+	require.NoError(t, killed.Start())
+	offsetRange(t, kadm.NewClient(kafkaClient(t, seeds)), "late", 0)
+	require.NoError(t, killed.Process.Kill())
+	require.Error(t, killed.Wait())
+	require.Contains(t, cli(t, seeds, 7, "backup restore %s --rename old=late", dir), "older than its retention.ms=3600000")
+
 	cli(t, seeds, 0, "backup restore %s --rename old=new -c retention.ms=-1", dir)
+}
+
+// Backup tools that decode records or infer offsets have got these wrong.
+func TestRestoreKeepsUnusualRecordsAndPartitions(t *testing.T) {
+	t.Parallel()
+	source, target, dir := start(t, 3, harness.Options{}), start(t, 1, harness.Options{}).Bootstrap(), t.TempDir()
+	seeds := source.Bootstrap()
+	topic(t, source, "odd", 3, "retention.ms=-1", "max.message.bytes=20000000", "min.insync.replicas=2")
+	topic(t, source, "stamped", 3, "message.timestamp.type=LogAppendTime")
+	topic(t, source, "markers", 3, "commit.rule=quorum") // its logs end with an epoch marker, or hold nothing else
+	p := kafkaClient(t, seeds, kgo.ProducerBatchMaxBytes(20e6), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	require.NoError(t, p.ProduceSync(t.Context(),
+		&kgo.Record{Topic: "odd", Key: []byte{}, Headers: []kgo.RecordHeader{{Key: "null"}, {Key: "", Value: []byte{}}}},
+		&kgo.Record{Topic: "odd", Value: []byte{}, Timestamp: time.UnixMilli(-1)},
+		&kgo.Record{Topic: "odd", Value: make([]byte, 12<<20)}, // larger than a fetch, an object and an import request
+		&kgo.Record{Topic: "odd", Partition: 1},
+		&kgo.Record{Topic: "stamped"},
+	).FirstErr())
+	admin := kadm.NewClient(p)
+	deleted, err := admin.DeleteRecords(t.Context(), kadm.Offsets{"odd": {1: {Topic: "odd", Partition: 1, At: 1}}})
+	require.NoError(t, errors.Join(err, deleted.Error()))
+	var groups []string // of all coordinators
+	for i := range 8 {
+		groups = append(groups, fmt.Sprint("group ", i))
+		require.NoError(t, admin.CommitAllOffsets(t.Context(), groups[i], kadm.Offsets{"odd": {0: {Topic: "odd", At: 9, LeaderEpoch: -1}}}))
+	}
+	cli(t, seeds, 0, "topic alter odd -c max.message.bytes=1000")
+	cli(t, seeds, 0, "backup create %s", dir)
+
+	require.Contains(t, cli(t, target, 7, "backup restore %s -r 1 --topics odd", dir), "min.insync.replicas=2 needs more")
+	out := cli(t, target, 0, "backup restore %s -r 1 -c commit.rule=isr -c min.insync.replicas=1", dir)
+	require.Contains(t, out, "with 8 groups")
+	require.Contains(t, out, "group 7 was at offset 9 of odd/0, beyond the end: it continues at 3")
+	require.Equal(t, content(t, seeds, "odd", "stamped"), content(t, target, "odd", "stamped"))
+	first := func(seeds []string) (records []kgo.Record) {
+		for c := kafkaClient(t, seeds, kgo.ConsumeTopics("odd")); len(records) < 2; {
+			fetches := c.PollRecords(t.Context(), 1)
+			require.NoError(t, fetches.Err())
+			fetches.EachRecord(func(r *kgo.Record) {
+				records = append(records, kgo.Record{Key: r.Key, Value: r.Value, Headers: r.Headers})
+			})
+		}
+		return records
+	}
+	require.Equal(t, first(seeds), first(target), "null and empty differ")
+	_, want := offsetRange(t, admin, "markers", 0)
+	_, got := offsetRange(t, kadm.NewClient(kafkaClient(t, target)), "markers", 0)
+	require.Equal(t, want, got)
 }
 
 // With -update, this writes the sample of the current format if there is none. A sample never changes.

@@ -10,15 +10,13 @@ import (
 	"time"
 
 	"golang.org/x/sync/errgroup"
+	"golang.org/x/sync/semaphore"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
 	"cordwood/fsm/metadata"
 	"cordwood/logstore/record"
 	"cordwood/transport/client"
 )
-
-// objectBytes is the size at which an object is closed. Each partition in progress holds up to two in memory.
-const objectBytes = 8 << 20
 
 // errStale means that a compacted partition was read too slowly to be consistent.
 var errStale = errors.New("the copy is stale")
@@ -31,10 +29,11 @@ type creation struct {
 	m      *manifest
 	topics []logcopy.Topic // indexed like m.Topics
 
-	base        map[string]*topic // of the previous backup, by name
-	stored      inventory         // of its directory
-	buffers     sync.Pool         // of *[]byte
-	mayBeListed bool              // the manifest was sent
+	starts, ends logcopy.Offsets
+
+	base    map[string]*topic // of the previous backup, by name
+	stored  inventory         // of its directory
+	uploads uploader
 
 	mu       sync.Mutex // while partitions are copied; also guards m.Omitted
 	warnings []string
@@ -59,27 +58,31 @@ func (t *topic) hasPolicy(policy string) bool {
 
 // copyRecords fills in the partitions of the manifest.
 func (c *creation) copyRecords(ctx context.Context) error {
-	starts, err := c.source.LogStarts(ctx, c.topics)
-	if err != nil {
-		return err
-	}
-	c.Meter.Begin("waiting for open transactions", 0)
-	ends, err := c.source.StableEnds(ctx, c.topics, c.opt.TxnWait)
-	if err != nil {
-		return err
-	}
 	var copies []*partitionCopy
 	var total int64
 	for i := range c.m.Topics {
 		t := &c.m.Topics[i]
 		for n := range t.Partitions {
-			t.Partitions[n] = c.reusable(t, n, starts[i][n])
-			total += max(0, ends[i][n]-t.Partitions[n].End)
-			copies = append(copies, &partitionCopy{creation: c, partition: &t.Partitions[n], topicIndex: i, number: n, target: ends[i][n]})
+			t.Partitions[n] = c.reusable(t, n, c.starts[i][n])
+			total += max(0, c.ends[i][n]-t.Partitions[n].End)
+			copies = append(copies, &partitionCopy{creation: c, partition: &t.Partitions[n], topicIndex: i, number: n, target: c.ends[i][n]})
 		}
 	}
 	c.Meter.Begin("copying", total)
-	return logcopy.Each(ctx, c.Parallel, copies, func(ctx context.Context, p *partitionCopy) error { return p.runUnlessGone(ctx) })
+	group, untilError := errgroup.WithContext(ctx)
+	c.uploads = uploader{ctx, c.Store, group, semaphore.NewWeighted(int64(c.Parallel) * objectBytes)}
+	group.Go(func() error {
+		return logcopy.Each(untilError, c.Parallel, copies, func(ctx context.Context, p *partitionCopy) error { return p.runUnlessGone(ctx) })
+	})
+	if err := group.Wait(); err != nil {
+		return err
+	}
+	for _, p := range copies {
+		for _, o := range p.added {
+			p.Objects = append(p.Objects, *o)
+		}
+	}
+	return nil
 }
 
 // reusable returns what the previous backup has of a partition from its log start offset on. Compacted topics are always copied again,
@@ -102,16 +105,17 @@ func (c *creation) reusable(t *topic, n int, start int64) partition {
 	return p
 }
 
-// partitionCopy copies one partition, and uploads each object while it reads the next.
+// partitionCopy copies one partition.
 type partitionCopy struct {
 	*creation
 	*partition
 	topicIndex, number int
 	target             int64 // it ends at or above this offset
 
-	open    object // being filled; its batches are in buffer
-	buffer  *[]byte
-	uploads errgroup.Group // at most one; it appends to Objects
+	added   []*object // they follow Objects, and belong to the uploader until it has ended
+	open    *object   // being filled
+	batches [][]byte  // of open; they stay in the memory of their fetch responses
+	memory  int       // of those responses
 }
 
 func (p *partitionCopy) name() logcopy.Partition { return p.topics[p.topicIndex].Partition(p.number) }
@@ -124,9 +128,6 @@ func (p *partitionCopy) runUnlessGone(ctx context.Context) error {
 		return nil
 	}
 	err := p.run(ctx)
-	if uploadErr := p.uploads.Wait(); err == nil {
-		err = uploadErr
-	}
 	if errors.Is(err, logcopy.ErrTopicGone) {
 		p.mu.Lock()
 		defer p.mu.Unlock()
@@ -144,9 +145,7 @@ func (p *partitionCopy) run(ctx context.Context) error {
 	p.begin(p.End)
 	if err := cursor.Check(ctx); errors.Is(err, logcopy.ErrDiverged) {
 		p.warn("%s is copied again: the source has lost records that the previous backup has", p.name())
-		if cursor, err = p.restart(p.Start); err != nil {
-			return err
-		}
+		cursor = p.restart(p.Start)
 	} else if err != nil {
 		return err
 	}
@@ -157,10 +156,7 @@ func (p *partitionCopy) run(ctx context.Context) error {
 		var deleted *logcopy.DeletedError
 		if errors.As(err, &deleted) {
 			p.omit("%s: offsets %d to %d, because retention overtook the backup", p.name(), p.Start, deleted.LogStart-1)
-			if cursor, err = p.restart(deleted.LogStart); err != nil {
-				return err
-			}
-			firstRead = time.Time{}
+			cursor, firstRead = p.restart(deleted.LogStart), time.Time{}
 			continue
 		}
 		if err != nil {
@@ -185,13 +181,10 @@ func (p *partitionCopy) run(ctx context.Context) error {
 }
 
 // restart drops what has been copied, so that the partition begins at start and has no hole.
-func (p *partitionCopy) restart(start int64) (*logcopy.Cursor, error) {
-	if err := p.uploads.Wait(); err != nil {
-		return nil, err
-	}
-	p.Start, p.Objects = start, nil
+func (p *partitionCopy) restart(start int64) *logcopy.Cursor {
+	p.Start, p.Objects, p.added = start, nil, nil
 	p.begin(start)
-	return p.source.Cursor(p.name(), logcopy.Position{Offset: start, Epoch: record.NoEpoch}), nil
+	return p.source.Cursor(p.name(), logcopy.Position{Offset: start, Epoch: record.NoEpoch})
 }
 
 // followCompaction handles a chunk that lacks records. Compaction may have removed them for newer values beyond the target, so the copy
@@ -217,11 +210,11 @@ func (p *partitionCopy) followCompaction(ctx context.Context, chunk logcopy.Chun
 
 // begin opens an empty object.
 func (p *partitionCopy) begin(from int64) {
-	p.open, p.buffer = object{From: from, Oldest: record.NoTimestamp}, nil
+	p.open, p.batches, p.memory = &object{From: from, Oldest: record.NoTimestamp}, nil, 0
 }
 
 func (p *partitionCopy) add(ctx context.Context, chunk logcopy.Chunk) error {
-	if p.buffer != nil && len(*p.buffer)+len(chunk.Batches) > objectBytes {
+	if p.memory+cap(chunk.Batches) > objectBytes {
 		if err := p.flush(ctx, chunk.From); err != nil {
 			return err
 		}
@@ -231,38 +224,19 @@ func (p *partitionCopy) add(ctx context.Context, chunk logcopy.Chunk) error {
 			p.open.Oldest = h.MaxTimestamp
 		}
 	}
-	if p.buffer == nil {
-		p.buffer = p.newBuffer()
-	}
-	*p.buffer = append(*p.buffer, chunk.Batches...)
+	p.batches, p.memory = append(p.batches, chunk.Batches), p.memory+cap(chunk.Batches)
 	return nil
-}
-
-func (c *creation) newBuffer() *[]byte {
-	if b, ok := c.buffers.Get().(*[]byte); ok {
-		*b = (*b)[:0]
-		return b
-	}
-	const footerBytes = 1 << 10
-	return new(make([]byte, 0, objectBytes+footerBytes))
 }
 
 // flush closes the open object at an offset and starts its upload.
 func (p *partitionCopy) flush(ctx context.Context, end int64) error {
-	if err := p.uploads.Wait(); err != nil || p.buffer == nil {
-		return err
-	}
-	o, buffer := p.open, p.buffer
-	o.End, o.Key = end, fmt.Sprintf("%s/%d-%d-%d", p.m.dataDir(), p.topicIndex, p.number, o.From)
-	p.begin(end)
-	p.uploads.Go(func() error {
-		data := objectRef{&o, &p.m.Topics[p.topicIndex], p.number}.seal(*buffer)
-		if err := p.Store.Put(ctx, o.Key, data); err != nil {
-			return err
-		}
-		p.buffers.Put(buffer)
-		p.Objects = append(p.Objects, o)
+	if p.batches == nil {
 		return nil
-	})
-	return nil
+	}
+	o := p.open
+	o.End, o.Key = end, fmt.Sprintf("%s/%d-%d-%d", p.m.dataDir(), p.topicIndex, p.number, o.From)
+	p.added = append(p.added, o)
+	err := p.uploads.start(ctx, objectRef{o, &p.m.Topics[p.topicIndex], p.number}, p.batches, p.memory)
+	p.begin(end)
+	return err
 }

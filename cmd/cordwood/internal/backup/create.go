@@ -1,9 +1,11 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"io/fs"
 	"maps"
 	"slices"
 	"strings"
@@ -34,30 +36,57 @@ type Created struct {
 // cleanupTimeout bounds the removal of a failed backup, which also runs after an interrupt.
 const cleanupTimeout = 20 * time.Second
 
+// maxPlans is how often Create starts over because a topic was deleted before its first record was read.
+const maxPlans = 5
+
+var errPruned = errors.New("was pruned during this incremental backup: run it again")
+
 // Create backs up a cluster. If the store has a backup of the same cluster and selection, it copies only what is new.
 func (j *Job) Create(ctx context.Context, source *logcopy.Conn, opt CreateOptions) (*Created, error) {
-	started := time.Now().UTC()
-	c := &creation{Job: j, source: source, opt: opt, gone: map[string]bool{},
-		m: &manifest{Format: format, ID: newID(started), Started: started, Selection: opt.Topics.String()}}
-	c.m.Full = c.m.ID
-	j.Meter.Begin("reading the cluster's metadata", 0)
-	if err := c.describe(ctx); err != nil {
+	j.Meter.Begin("reading the store", 0)
+	catalog, err := listNewest(ctx, j.Store, "") // also for a full backup, to fail early
+	if err != nil {
 		return nil, err
 	}
-	if err := c.findBase(ctx); err != nil {
+	c, err := j.plan(ctx, source, opt)
+	if err != nil {
 		return nil, err
 	}
-	err := c.copyRecords(ctx)
-	if err == nil {
+	if err := c.findBase(ctx, catalog); err != nil {
+		return nil, err
+	}
+	if err = c.copyRecords(ctx); err == nil {
 		err = c.dropDeletedTopics(ctx)
 	}
-	if err == nil {
-		err = c.publish(ctx)
-	}
 	if err != nil {
-		return nil, errors.Join(err, c.discard(ctx, err))
+		return nil, c.discard(ctx, err)
+	}
+	if err := c.publish(ctx); err != nil {
+		return nil, err
 	}
 	return &Created{c.m.summary(), append([]string{}, c.warnings...)}, nil
+}
+
+// plan decides what to copy. A request about a deleted topic fails, so it then starts over.
+func (j *Job) plan(ctx context.Context, source *logcopy.Conn, opt CreateOptions) (*creation, error) {
+	for attempt := 1; ; attempt++ {
+		started := time.Now().UTC()
+		c := &creation{Job: j, source: source, opt: opt, gone: map[string]bool{},
+			m: &manifest{Format: format, ID: newID(started), Started: started, Selection: opt.Topics.String()}}
+		c.m.Full = c.m.ID
+		j.Meter.Begin("reading the cluster's metadata", 0)
+		err := c.describe(ctx)
+		if err == nil {
+			c.starts, err = source.LogStarts(ctx, c.topics)
+		}
+		if err == nil {
+			j.Meter.Begin("waiting for open transactions", 0)
+			c.ends, err = source.StableEnds(ctx, c.topics, opt.TxnWait)
+		}
+		if !errors.Is(err, kerr.UnknownTopicOrPartition) || attempt == maxPlans {
+			return c, err
+		}
+	}
 }
 
 // describe reads everything but the records. Group offsets come before the end offsets, so that no group is ahead of the backup.
@@ -115,11 +144,7 @@ func (c *creation) describeAccess(ctx context.Context) (err error) {
 }
 
 // findBase chooses the backup to build on, if there is one.
-func (c *creation) findBase(ctx context.Context) error {
-	catalog, err := List(ctx, c.Store) // also for a full backup, to fail early
-	if err != nil {
-		return err
-	}
+func (c *creation) findBase(ctx context.Context, catalog *Catalog) error {
 	if err := catalog.Err(); err != nil {
 		c.warnings = append(c.warnings, err.Error())
 	}
@@ -128,6 +153,9 @@ func (c *creation) findBase(ctx context.Context) error {
 		return nil
 	}
 	base, err := loadManifest(ctx, c.Store, b.Full, b.ID)
+	if errors.Is(err, fs.ErrNotExist) {
+		return fmt.Errorf("full backup %s %w", b.Full, errPruned)
+	}
 	if err != nil {
 		return err
 	}
@@ -163,57 +191,53 @@ func (c *creation) dropDeletedTopics(ctx context.Context) error {
 	return nil
 }
 
-// publish writes the manifest if all its objects exist, and then confirms that its full backup has not been pruned.
+// publish writes the manifest. It confirms the objects before, and again afterwards in case a prune has run in between.
 func (c *creation) publish(ctx context.Context) error {
 	c.Meter.Begin("writing the manifest", 0)
 	key := manifestKey(c.m.Full, c.m.ID)
 	slices.Sort(c.m.Omitted)
-	if err := c.m.check(key); err != nil {
-		return err
-	}
-	if err := c.confirm(ctx, c.m.Full, c.m.Topics); err != nil {
-		return err
-	}
 	c.m.Finished = time.Now().UTC()
 	data, err := c.m.encode()
-	if err != nil {
-		return err
+	if err = cmp.Or(err, c.m.check(key), c.confirm(ctx)); err != nil {
+		return c.discard(ctx, err)
 	}
-	c.mayBeListed = true
-	if err := c.Store.Put(ctx, key, data); err != nil {
-		return err
+	if err = c.Store.Put(ctx, key, data...); err == nil {
+		err = c.confirm(ctx)
 	}
-	return c.confirm(ctx, c.m.Full+"/manifests", nil)
+	if errors.Is(err, errPruned) || errors.Is(err, ErrDamaged) {
+		return c.discard(ctx, err)
+	}
+	if err != nil { // nothing is removed: the manifest may exist or still arrive, and another backup may already build on it
+		return fmt.Errorf("%w (if backup %s is listed, it is complete)", err, c.m.ID)
+	}
+	return nil
 }
 
-// confirm lists a directory, which must hold the topics' objects and the manifest of the full backup.
-func (c *creation) confirm(ctx context.Context, dir string, topics []topic) error {
-	stored, err := takeInventory(ctx, c.Store, dir)
+// confirm checks that the store has all objects, and the manifest of the full backup.
+func (c *creation) confirm(ctx context.Context) error {
+	stored, err := takeInventory(ctx, c.Store, c.m.Full)
 	if err != nil {
 		return err
 	}
 	if _, ok := stored[manifestKey(c.m.Full, c.m.Full)]; !ok && c.m.ID != c.m.Full {
-		return fmt.Errorf("full backup %s was pruned during this incremental backup: run it again", c.m.Full)
+		return fmt.Errorf("full backup %s %w", c.m.Full, errPruned)
 	}
-	return stored.check(topics)
+	return stored.check(c.m.Topics)
 }
 
-// discard removes what a failed backup has written, the manifest first.
-func (c *creation) discard(ctx context.Context, cause error) (err error) {
-	if errors.Is(cause, store.ErrTimeout) && !c.mayBeListed {
-		return nil // it would only time out again
+// discard removes what a failed backup has written, the manifest first. It returns cause.
+func (c *creation) discard(ctx context.Context, cause error) error {
+	if errors.Is(cause, store.ErrUnavailable) {
+		return cause
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
 	defer cancel()
-	if c.mayBeListed {
-		err = c.Store.Delete(ctx, manifestKey(c.m.Full, c.m.ID))
-	}
-	// A manifest whose write has failed may still arrive, and must then find its objects.
-	if err == nil && !c.mayBeListed {
+	err := c.Store.Delete(ctx, manifestKey(c.m.Full, c.m.ID))
+	if err == nil {
 		err = deleteDir(ctx, c.Store, c.m.dataDir())
 	}
-	if err != nil {
-		return fmt.Errorf("remove the incomplete backup %s: %w", c.m.ID, err)
+	if err != nil { // not wrapped, so that the cause decides the exit code
+		return fmt.Errorf("%w\nthe objects of backup %s remain (see prune --incomplete-after): %s", cause, c.m.ID, err.Error())
 	}
-	return nil
+	return cause
 }

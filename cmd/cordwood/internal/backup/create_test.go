@@ -272,7 +272,7 @@ func TestHungStore(t *testing.T) {
 		return store.WithTimeout(hung, time.Millisecond).Put(t.Context(), key, nil)
 	}}
 	_, err := w.try(false)
-	require.ErrorIs(t, err, store.ErrTimeout)
+	require.ErrorIs(t, err, store.ErrUnavailable)
 	require.Empty(t, w.listed())
 }
 
@@ -305,4 +305,110 @@ func TestPruneCountsEachSeriesAndChecksWhatItKeeps(t *testing.T) {
 	_, err = w.Prune(t.Context(), PruneOptions{KeepFull: 1})
 	require.NoError(t, err)
 	require.Equal(t, []string{other.ID, newest.ID}, w.listed())
+}
+
+func TestTopicDeletedBeforeTheCopyIsLeftOut(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	require.NoError(t, w.cluster.CreateTopic("u", 1, nil))
+	w.cluster.ControlKey(kmsg.DescribeConfigs.Int16(), func(kmsg.Request) (kmsg.Response, error, bool) {
+		w.cluster.DropControl()
+		w.cluster.SleepControl(func() { assert.NoError(t, w.cluster.DeleteTopic("u")) })
+		return nil, nil, false
+	})
+	b, err := w.Create(t.Context(), logcopy.NewConn(w.conn.Client, time.Second), CreateOptions{TxnWait: time.Minute})
+	require.NoError(t, err)
+	require.Equal(t, 1, b.Topics)
+}
+
+// unanswered fails a write after it has taken effect.
+type unanswered struct{ store.Store }
+
+func (u unanswered) Put(ctx context.Context, key string, parts ...[]byte) error {
+	if err := u.Store.Put(ctx, key, parts...); err != nil || !strings.Contains(key, "/manifests/") {
+		return err
+	}
+	return syscall.ECONNRESET
+}
+
+// Another backup may already build on the manifest, and would vanish with it.
+func TestManifestWithALostResponseIsKept(t *testing.T) {
+	w := newWorld(t)
+	w.produce("t", "a")
+	w.Store = unanswered{w.disk}
+	_, err := w.try(true)
+	require.ErrorContains(t, err, "is listed, it is complete")
+	require.Len(t, w.listed(), 1)
+}
+
+func TestBackupWhoseObjectsVanishIsNotListed(t *testing.T) {
+	w := newWorld(t)
+	w.produce("t", "a")
+	w.Store = hooked{w.disk, func(key string) error {
+		if full, _, isManifest := strings.Cut(key, "/manifests/"); isManifest {
+			return os.RemoveAll(w.path(full + "/data"))
+		}
+		return nil
+	}}
+	_, err := w.try(true)
+	require.ErrorIs(t, err, ErrDamaged)
+	require.Empty(t, w.listed())
+}
+
+func TestOnlyTheNeededManifestsAreRead(t *testing.T) {
+	w := newWorld(t)
+	full := w.create(true)
+	ids := []string{full.ID}
+	for _, id := range []string{"29990101T000001Z-zzzzzzzz", "29990101T000002Z-bbbbbbbb", "29990101T000002Z-aaaaaaaa"} {
+		m := w.manifest(full)
+		m.ID, m.Started = id, m.Started.Add(time.Duration(len(ids)))
+		data, err := m.encode()
+		require.NoError(t, err)
+		require.NoError(t, w.disk.Put(t.Context(), manifestKey(full.ID, id), data...))
+		ids = append(ids, id)
+	}
+	for id, want := range map[string][]string{"": {ids[0], ids[2], ids[3]}, ids[1]: ids} {
+		catalog, err := listNewest(t.Context(), w.disk, id)
+		require.NoError(t, err)
+		var got []string
+		for _, b := range catalog.Backups {
+			got = append(got, b.ID)
+		}
+		require.Equal(t, want, got)
+	}
+}
+
+func TestPruneRemovesWhatAKilledIncrementalBackupHasLeft(t *testing.T) {
+	w := newWorld(t)
+	w.produce("t", "a")
+	full := w.create(true)
+	w.produce("t", "b")
+	lost := w.create(false)
+	w.create(false) // it uses the objects of a backup whose manifest is gone
+	require.NoError(t, w.disk.Delete(t.Context(), manifestKey(full.ID, lost.ID)))
+	left := full.ID + "/data/" + newID(time.Now())
+	require.NoError(t, w.disk.Put(t.Context(), left+"/0-0-2", []byte("left")))
+
+	r, err := w.Prune(t.Context(), PruneOptions{KeepFull: 1, IncompleteAfter: time.Hour})
+	require.NoError(t, err)
+	require.Equal(t, []string{left}, r.Incomplete, "it may still be running")
+	r, err = w.Prune(t.Context(), PruneOptions{KeepFull: 1, IncompleteAfter: time.Nanosecond})
+	require.NoError(t, err)
+	require.Equal(t, []string{left}, r.Deleted)
+	require.NoDirExists(t, w.path(left))
+	require.Len(t, w.listed(), 2)
+}
+
+func TestLostManifestOfAFullBackupIsReported(t *testing.T) {
+	w := newWorld(t)
+	old := w.create(true)
+	const newer = "29990101T000000Z-aaaaaaaa"
+	require.NoError(t, w.disk.Put(t.Context(), newer+"/data/"+newer+"/0-0-0", nil))
+	v, err := w.Verify(t.Context(), "")
+	require.NoError(t, err)
+	require.Equal(t, []string{newer}, v.Incomplete)
+	r := restoration{Job: w.Job}
+	require.NoError(t, r.load(t.Context()))
+	require.Equal(t, old.ID, r.result.ID)
+	require.Equal(t, []string{"the newer directory " + newer + " is ignored, because it has no complete backup"}, r.result.Warnings)
 }

@@ -54,6 +54,16 @@ type Catalog struct {
 
 // List reads all manifests of a store.
 func List(ctx context.Context, s store.Store) (*Catalog, error) {
+	return list(ctx, s, func(string) bool { return true })
+}
+
+// listNewest reads the full and the newest backup of each directory, and the one with an id. Every manifest lists all its objects, so
+// reading them all would take time that is quadratic in the number of incremental backups.
+func listNewest(ctx context.Context, s store.Store, id string) (*Catalog, error) {
+	return list(ctx, s, func(other string) bool { return other == id })
+}
+
+func list(ctx context.Context, s store.Store, wanted func(id string) bool) (*Catalog, error) {
 	dirs, err := s.Dirs(ctx)
 	if err != nil {
 		return nil, err
@@ -61,7 +71,7 @@ func List(ctx context.Context, s store.Store) (*Catalog, error) {
 	c := &Catalog{Backups: []Summary{}, Unreadable: map[string]error{}}
 	for _, dir := range dirs {
 		if validID.MatchString(dir) {
-			if err := c.add(ctx, s, dir); err != nil {
+			if err := c.add(ctx, s, dir, wanted); err != nil {
 				return nil, err
 			}
 		}
@@ -70,18 +80,24 @@ func List(ctx context.Context, s store.Store) (*Catalog, error) {
 	return c, nil
 }
 
-func (c *Catalog) add(ctx context.Context, s store.Store, dir string) error {
+func (c *Catalog) add(ctx context.Context, s store.Store, dir string, wanted func(id string) bool) error {
 	entries, err := s.List(ctx, dir+"/manifests")
 	if err != nil {
 		return err
 	}
-	if !slices.ContainsFunc(entries, func(e store.Entry) bool { return e.Key == manifestKey(dir, dir) }) {
+	var ids []string
+	for _, e := range entries {
+		if id := path.Base(e.Key); validID.MatchString(id) && e.Key == manifestKey(dir, id) {
+			ids = append(ids, id)
+		}
+	}
+	if !slices.Contains(ids, dir) {
 		c.Incomplete = append(c.Incomplete, dir)
 		return nil
 	}
-	for _, e := range entries {
-		id := path.Base(e.Key)
-		if !validID.MatchString(id) {
+	lastSecond, _, _ := strings.Cut(slices.Max(ids), "-")
+	for _, id := range ids {
+		if id != dir && !strings.HasPrefix(id, lastSecond) && !wanted(id) {
 			continue
 		}
 		switch m, err := loadManifest(ctx, s, dir, id); {

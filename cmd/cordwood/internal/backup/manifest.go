@@ -143,10 +143,10 @@ func manifestHeader(body []byte) []byte {
 	return fmt.Appendf(nil, "cordwood-backup sha256:%x", sha256.Sum256(body))
 }
 
-func (m *manifest) encode() ([]byte, error) {
-	body, err := json.MarshalIndent(m, "", " ")
-	body = append(body, '\n')
-	return append(append(manifestHeader(body), '\n'), body...), err
+// encode returns the parts of a manifest.
+func (m *manifest) encode() ([][]byte, error) {
+	body, err := json.Marshal(m)
+	return [][]byte{manifestHeader(body), []byte("\n"), body}, err
 }
 
 // decodeManifest returns an error that is ErrDamaged or ErrNewer.

@@ -5,6 +5,7 @@ import (
 	"context"
 	"crypto/sha256"
 	"encoding/binary"
+	"encoding/hex"
 	"errors"
 	"fmt"
 	"hash/crc32"
@@ -26,11 +27,16 @@ func (o objectRef) footer() []byte {
 	return append(binary.BigEndian.AppendUint32(b, sum), objectMagic...)
 }
 
-// seal appends the footer to an object's batches, and records its size and checksum.
-func (o objectRef) seal(batches []byte) []byte {
-	data := append(batches, o.footer()...)
-	o.Size, o.SHA256 = int64(len(data)), checksum(data)
-	return data
+// seal returns an object's batches followed by its footer, and records its size and checksum.
+func (o objectRef) seal(batches [][]byte) [][]byte {
+	parts, sum := append(batches, o.footer()), sha256.New()
+	o.Size = 0
+	for _, part := range parts {
+		_, _ = sum.Write(part) // a hash never fails
+		o.Size += int64(len(part))
+	}
+	o.SHA256 = hex.EncodeToString(sum.Sum(nil))
+	return parts
 }
 
 func checksum(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }

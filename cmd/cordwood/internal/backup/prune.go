@@ -3,7 +3,10 @@ package backup
 import (
 	"context"
 	"fmt"
+	"maps"
+	"path"
 	"slices"
+	"strings"
 	"time"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
@@ -41,22 +44,29 @@ func (j *Job) Prune(ctx context.Context, opt PruneOptions) (*Pruned, error) {
 	}
 	keep := catalog.keptDirs(max(1, opt.KeepFull))
 	r := &Pruned{Deleted: []string{}, Kept: []string{}, Incomplete: []string{}, DryRun: opt.DryRun}
-	var dirs []string
-	stored := map[string]inventory{}
+	var dirs []string // to delete
+	unlisted := slices.Clone(catalog.Incomplete)
 	j.Meter.Begin("checking the backups to keep", 0)
 	for _, b := range catalog.Backups {
-		if !keep[b.Full] {
-			if r.Deleted = append(r.Deleted, b.ID); b.ID == b.Full {
-				dirs = append(dirs, b.Full)
-			}
+		if keep[b.Full] {
+			r.Kept = append(r.Kept, b.ID)
+		} else {
+			r.Deleted = append(r.Deleted, b.ID)
+		}
+		if b.ID != b.Full {
 			continue
 		}
-		if err := j.checkStored(ctx, b, stored); err != nil {
-			return nil, fmt.Errorf("nothing was deleted, because backup %s is not complete: %w", b.ID, err)
+		if !keep[b.Full] {
+			dirs = append(dirs, b.Full)
+			continue
 		}
-		r.Kept = append(r.Kept, b.ID)
+		unused, err := j.checkKept(ctx, catalog, b.Full)
+		if err != nil {
+			return nil, fmt.Errorf("nothing was deleted: %w", err)
+		}
+		unlisted = append(unlisted, unused...)
 	}
-	for _, dir := range catalog.Incomplete {
+	for _, dir := range unlisted {
 		abandoned, err := j.abandoned(ctx, dir, opt.IncompleteAfter)
 		if err != nil {
 			return nil, err
@@ -96,28 +106,58 @@ func (c *Catalog) keptDirs(full int) map[string]bool {
 	return keep
 }
 
-// checkStored checks that the objects of a backup exist. stored caches the inventories, by directory.
-func (j *Job) checkStored(ctx context.Context, b Summary, stored map[string]inventory) error {
-	m, err := loadManifest(ctx, j.Store, b.Full, b.ID)
-	if err == nil && stored[b.Full] == nil {
-		stored[b.Full], err = takeInventory(ctx, j.Store, b.Full)
-	}
+// checkKept checks that the backups of a directory have their objects. It returns the data directories that none of them uses.
+func (j *Job) checkKept(ctx context.Context, catalog *Catalog, full string) ([]string, error) {
+	stored, err := takeInventory(ctx, j.Store, full)
 	if err != nil {
-		return err
+		return nil, err
 	}
-	return stored[b.Full].check(m.Topics)
+	unused := map[string]bool{}
+	for key := range stored {
+		if validObjectKey.MatchString(strings.TrimSuffix(key, ".tmp")) {
+			unused[path.Dir(key)] = true
+		}
+	}
+	for _, b := range catalog.Backups {
+		if b.Full != full {
+			continue
+		}
+		m, err := loadManifest(ctx, j.Store, b.Full, b.ID)
+		if err == nil {
+			err = stored.check(m.Topics)
+		}
+		if err != nil {
+			return nil, fmt.Errorf("backup %s is not complete: %w", b.ID, err)
+		}
+		delete(unused, m.dataDir())
+		for o := range objects(m.Topics) {
+			delete(unused, path.Dir(o.Key))
+		}
+	}
+	return slices.Sorted(maps.Keys(unused)), nil
 }
 
+// manifestOf returns the key of the manifest that makes a directory count: that of a full backup, or the data directory of any backup.
+func manifestOf(dir string) string {
+	full, _, _ := strings.Cut(dir, "/")
+	return manifestKey(full, path.Base(dir))
+}
+
+// abandoned reports whether a directory has been unchanged for a time, and still has no manifest.
 func (j *Job) abandoned(ctx context.Context, dir string, after time.Duration) (bool, error) {
 	if after == 0 {
 		return false, nil
 	}
 	entries, err := j.Store.List(ctx, dir)
-	inUse := func(e store.Entry) bool { return time.Since(e.Modified) < after || e.Key == manifestKey(dir, dir) }
-	return len(entries) > 0 && !slices.ContainsFunc(entries, inUse), err
+	if err != nil || len(entries) == 0 || slices.ContainsFunc(entries, func(e store.Entry) bool { return time.Since(e.Modified) < after }) {
+		return false, err
+	}
+	manifests, err := takeInventory(ctx, j.Store, path.Dir(manifestOf(dir)))
+	_, published := manifests[manifestOf(dir)]
+	return !published, err
 }
 
-// pruneDir deletes a directory and returns its size. The manifest of the full backup goes first, which unlists all its backups at once.
+// pruneDir deletes a directory and returns its size. Its manifest goes first: that of a full backup unlists all its backups at once.
 func (j *Job) pruneDir(ctx context.Context, dir string, dryRun bool) (size int64, err error) {
 	stored, err := takeInventory(ctx, j.Store, dir)
 	for _, n := range stored {
@@ -126,7 +166,7 @@ func (j *Job) pruneDir(ctx context.Context, dir string, dryRun bool) (size int64
 	if err != nil || dryRun {
 		return size, err
 	}
-	if err := j.Store.Delete(ctx, manifestKey(dir, dir)); err != nil {
+	if err := j.Store.Delete(ctx, manifestOf(dir)); err != nil {
 		return 0, err
 	}
 	return size, deleteDir(ctx, j.Store, dir)

@@ -79,10 +79,10 @@ func (j *Job) Restore(ctx context.Context, target *logcopy.Conn, opt RestoreOpti
 		return nil, err
 	}
 	j.Meter.Begin("creating topics", 0)
-	if err := logcopy.Each(ctx, j.Parallel, missing, target.CreateImport); err != nil {
-		return nil, err
+	var claimed map[string]metadata.ImportRef
+	if err = logcopy.Each(ctx, j.Parallel, missing, target.CreateImport); err == nil {
+		claimed, err = target.Claim(ctx, r.owners())
 	}
-	claimed, err := target.Claim(ctx, r.owners())
 	if err == nil {
 		err = r.restoreAccess(ctx, acls) // before there are records to protect
 	}
@@ -90,15 +90,18 @@ func (j *Job) Restore(ctx context.Context, target *logcopy.Conn, opt RestoreOpti
 		err = r.restoreClaimed(ctx, claimed)
 	}
 	if err != nil {
-		return nil, &UnfinishedError{err}
+		return nil, &UnfinishedError{err, r.m.ID}
 	}
 	slices.Sort(r.result.Warnings)
 	slices.Sort(r.result.Skipped)
 	return &r.result, nil
 }
 
-// UnfinishedError is the error of a restore that has created topics.
-type UnfinishedError struct{ error }
+// UnfinishedError is the error of a restore that may have created topics.
+type UnfinishedError struct {
+	error
+	ID string // of the backup
+}
 
 func (e *UnfinishedError) Unwrap() error { return e.error }
 
@@ -135,7 +138,10 @@ func (r *restoration) restoreClaimed(ctx context.Context, claimed map[string]met
 	if err := phase("promoting", 0, (*partitionImport).checkEnd); err != nil {
 		return err
 	}
-	return r.target.Promote(ctx, claimed)
+	if err := r.target.Promote(ctx, claimed); err != nil {
+		return fmt.Errorf("everything is restored, but the topics may still be read-only (if not, a rerun finds that they exist): %w", err)
+	}
+	return nil
 }
 
 // commitOffsets restores the group offsets. One beyond the end of the backup would skip the records that are produced next.

@@ -1,6 +1,7 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"maps"
@@ -25,13 +26,18 @@ func (r *restoration) newName(name string) string {
 
 // load reads the manifest, reduces it to the selected topics, and checks that their objects exist.
 func (r *restoration) load(ctx context.Context) error {
-	catalog, err := List(ctx, r.Store)
+	catalog, err := listNewest(ctx, r.Store, r.opt.ID)
 	if err != nil {
 		return err
 	}
 	b, err := catalog.find(r.opt.ID)
 	if err != nil {
 		return err
+	}
+	for _, dir := range catalog.Incomplete {
+		if r.opt.ID == "" && dir > b.Full {
+			r.warn("the newer directory %s is ignored, because it has no complete backup", dir)
+		}
 	}
 	if r.m, err = loadManifest(ctx, r.Store, b.Full, b.ID); err != nil {
 		return err
@@ -96,31 +102,39 @@ func (r *restoration) planTopics(ctx context.Context) (missing []logcopy.NewImpo
 	if err != nil {
 		return nil, err
 	}
+	current, err := r.target.Configs(ctx, slices.Collect(maps.Keys(existing)))
+	if err != nil {
+		return nil, err
+	}
 	for i := range r.m.Topics {
 		t := &r.m.Topics[i]
-		n := logcopy.NewImport{Name: r.newName(t.Name), Partitions: int32(len(t.Partitions)), Replication: t.Replication}
-		if _, exists := existing[n.Name]; exists {
-			continue
-		}
-		if r.opt.Replication != 0 {
-			n.Replication = r.opt.Replication
-		}
+		n := logcopy.NewImport{Name: r.newName(t.Name), Partitions: int32(len(t.Partitions)),
+			Replication: cmp.Or(r.opt.Replication, t.Replication)}
 		n.Import = metadata.Import{Owner: owners[n.Name], PauseCompaction: true}
-		defaults, err := r.target.ValidateImport(ctx, n)
-		if err != nil {
+		effective := current[n.Name].Values
+		if _, exists := existing[n.Name]; exists {
+			r.configsOf(t, effective) // a rerun repeats the warnings, which the interrupted run has not printed
+		} else {
+			if effective, err = r.configure(ctx, t, &n); err != nil {
+				return nil, err
+			}
+			missing = append(missing, n)
+		}
+		if err := r.checkRetention(t, effective, time.Now()); err != nil { // records may have expired since an interrupted run
 			return nil, err
 		}
-		n.Configs = r.configsOf(t, defaults)
-		effective, err := r.target.ValidateImport(ctx, n)
-		if err != nil {
-			return nil, err
-		}
-		if err := r.checkRetention(t, effective, time.Now()); err != nil {
-			return nil, err
-		}
-		missing = append(missing, n)
 	}
 	return missing, nil
+}
+
+// configure sets the configs of a new topic, and returns the effective values that the cluster would give it.
+func (r *restoration) configure(ctx context.Context, t *topic, n *logcopy.NewImport) (map[string]string, error) {
+	defaults, err := r.target.ValidateImport(ctx, *n)
+	if err != nil {
+		return nil, err
+	}
+	n.Configs = r.configsOf(t, defaults)
+	return r.target.ValidateImport(ctx, *n)
 }
 
 // configsOf returns the configs that give a topic its effective values in a cluster with other defaults.

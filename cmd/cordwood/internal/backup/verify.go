@@ -16,6 +16,8 @@ type Verified struct {
 	Objects  int              `json:"objects"`
 	Bytes    int64            `json:"bytes"`
 	Problems []string         `json:"problems"` // empty if everything is intact
+	// Incomplete are the directories that were not checked, because they lack the manifest of their full backup.
+	Incomplete []string `json:"incomplete"`
 }
 
 // VerifiedBackup is the verdict on one backup.
@@ -26,11 +28,11 @@ type VerifiedBackup struct {
 
 // Verify reads one backup, or all if id is empty. Damage is reported in the result; an error means that it could not finish.
 func (j *Job) Verify(ctx context.Context, id string) (*Verified, error) {
-	catalog, err := List(ctx, j.Store)
+	catalog, err := list(ctx, j.Store, func(other string) bool { return id == "" || other == id })
 	if err != nil {
 		return nil, err
 	}
-	v := &Verified{Backups: []VerifiedBackup{}, Problems: []string{}}
+	v := &Verified{Backups: []VerifiedBackup{}, Problems: []string{}, Incomplete: append([]string{}, catalog.Incomplete...)}
 	for name, err := range catalog.Unreadable {
 		if id != "" && id != name {
 			continue

@@ -150,7 +150,7 @@ func FuzzDecodeObject(f *testing.F) {
 	f.Add(record.NewBatch(3, record.NewRecord{}))
 	f.Fuzz(func(t *testing.T, batches []byte) {
 		o := objectRef{&object{From: 3, End: 9}, &topic{Name: "t"}, 0}
-		if chunk, err := o.decode(o.seal(slices.Clone(batches))); err == nil {
+		if chunk, err := o.decode(slices.Concat(o.seal([][]byte{batches})...)); err == nil {
 			for h := range chunk.All() {
 				require.True(t, h.EndOffset() > 3 && h.EndOffset() <= 9)
 			}

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -120,7 +121,7 @@ func (w *world) rewrite(b *Created, change func(*manifest)) {
 	change(m)
 	data, err := m.encode()
 	require.NoError(w.t, err)
-	require.NoError(w.t, os.WriteFile(w.path(manifestKey(b.Full, b.ID)), data, 0o600))
+	require.NoError(w.t, os.WriteFile(w.path(manifestKey(b.Full, b.ID)), slices.Concat(data...), 0o600))
 }
 
 // hooked calls before ahead of each write or deletion, which its error prevents.
@@ -129,11 +130,11 @@ type hooked struct {
 	before func(key string) error
 }
 
-func (h hooked) Put(ctx context.Context, key string, data []byte) error {
+func (h hooked) Put(ctx context.Context, key string, parts ...[]byte) error {
 	if err := h.before(key); err != nil {
 		return err
 	}
-	return h.Store.Put(ctx, key, data)
+	return h.Store.Put(ctx, key, parts...)
 }
 
 func (h hooked) Delete(ctx context.Context, key string) error {

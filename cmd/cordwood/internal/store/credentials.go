@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
+	"regexp"
 	"strings"
 
 	"github.com/minio/minio-go/v7/pkg/credentials"
@@ -44,7 +45,8 @@ func (o *S3Options) credentials(transport http.RoundTripper) (*credentials.Crede
 type staticKeys struct{ id, secret, token string }
 
 func (o *S3Options) staticKeys() (staticKeys, error) {
-	keys := staticKeys{o.Getenv("AWS_ACCESS_KEY_ID"), o.Getenv("AWS_SECRET_ACCESS_KEY"), o.Getenv("AWS_SESSION_TOKEN")}
+	env := func(name string) string { return strings.TrimSpace(o.Getenv(name)) } // a secret made by echo ends with a newline
+	keys := staticKeys{env("AWS_ACCESS_KEY_ID"), env("AWS_SECRET_ACCESS_KEY"), env("AWS_SESSION_TOKEN")}
 	file := o.CredentialsFile
 	if file == "" && keys.id == "" {
 		file = o.Getenv("AWS_SHARED_CREDENTIALS_FILE")
@@ -65,25 +67,35 @@ func (o *S3Options) staticKeys() (staticKeys, error) {
 	return keys, nil
 }
 
+var (
+	profileLine = regexp.MustCompile(`^\[\s*(?:profile\s+)?(.*?)\s*\]`) // AWS's config file has the prefix
+	// The value is quoted, or ends before a comment.
+	settingLine = regexp.MustCompile(`^([\w.-]+)\s*[=:]\s*(?:"(.*?)"|'(.*?)'|(.*?))(?:\s+[#;].*)?$`)
+)
+
 // parseCredentials reads one profile of an AWS credentials file. Unlike the library's parser it never runs a credential_process, and
 // its errors do not quote the file.
 func parseCredentials(text, profile string) (keys staticKeys, err error) {
 	fields := map[string]*string{"aws_access_key_id": &keys.id, "aws_secret_access_key": &keys.secret, "aws_session_token": &keys.token}
 	section := "default"
 	for i, line := range strings.Split(text, "\n") {
-		line = strings.TrimSpace(line)
-		name, value, isPair := strings.Cut(line, "=")
-		switch {
-		case line == "" || line[0] == '#' || line[0] == ';':
-		case line[0] == '[' && strings.Contains(line, "]"):
-			section = strings.TrimSpace(line[1:strings.Index(line, "]")])
-		case !isPair:
+		if line = strings.TrimSpace(line); line == "" || line[0] == '#' || line[0] == ';' {
+			continue
+		}
+		if m := profileLine.FindStringSubmatch(line); m != nil {
+			section = m[1]
+			continue
+		}
+		m := settingLine.FindStringSubmatch(line)
+		if m == nil {
 			return keys, fmt.Errorf("line %d is neither [profile] nor name = value", i+1)
-		case section == profile:
-			words := strings.Fields(value) // a comment may follow
-			if field := fields[strings.ToLower(strings.TrimSpace(name))]; field != nil && len(words) > 0 {
-				*field = strings.Trim(words[0], `"'`)
+		}
+		name, value := strings.ToLower(m[1]), m[2]+m[3]+m[4]
+		if field := fields[name]; field != nil && section == profile {
+			if *field != "" && *field != value {
+				return keys, fmt.Errorf("line %d sets %s a second time", i+1, name)
 			}
+			*field = value
 		}
 	}
 	if keys.id == "" || keys.secret == "" {

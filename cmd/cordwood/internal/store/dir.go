@@ -6,6 +6,7 @@ import (
 	"io/fs"
 	"os"
 	"path"
+	"syscall"
 )
 
 // Backups hold clients' records, so only their owner may read them.
@@ -24,7 +25,7 @@ func (d dir) with(f func(*os.Root) error) error {
 	root, err := os.OpenRoot(d.path)
 	if d.create && errors.Is(err, fs.ErrNotExist) {
 		if err = os.MkdirAll(d.path, dirMode); err == nil {
-			err = syncAndClose(os.Open(path.Dir(path.Clean(d.path))))
+			err = syncDir(os.Open(path.Dir(path.Clean(d.path))))
 		}
 		if err == nil {
 			root, err = os.OpenRoot(d.path)
@@ -36,11 +37,15 @@ func (d dir) with(f func(*os.Root) error) error {
 	return errors.Join(f(root), root.Close())
 }
 
-func syncAndClose(f *os.File, err error) error {
+// syncDir syncs and closes a directory. SMB and some FUSE file systems reject the call, because their server makes names durable.
+func syncDir(f *os.File, err error) error {
 	if err != nil {
 		return err
 	}
-	return errors.Join(f.Sync(), f.Close())
+	if err = f.Sync(); errors.Is(err, syscall.EINVAL) || errors.Is(err, errors.ErrUnsupported) {
+		err = nil
+	}
+	return errors.Join(err, f.Close())
 }
 
 // makeDir durably creates a directory and its parents.
@@ -54,10 +59,10 @@ func makeDir(root *os.Root, name string) error {
 	if err := root.Mkdir(name, dirMode); err != nil && !errors.Is(err, fs.ErrExist) {
 		return err
 	}
-	return syncAndClose(root.Open(path.Dir(name)))
+	return syncDir(root.Open(path.Dir(name)))
 }
 
-func (d dir) Put(_ context.Context, key string, data []byte) error {
+func (d dir) Put(_ context.Context, key string, parts ...[]byte) error {
 	return d.with(func(root *os.Root) error {
 		if err := makeDir(root, path.Dir(key)); err != nil {
 			return err
@@ -67,14 +72,16 @@ func (d dir) Put(_ context.Context, key string, data []byte) error {
 		if err != nil {
 			return err
 		}
-		_, err = f.Write(data)
-		if err = errors.Join(err, syncAndClose(f, nil)); err == nil {
+		for i := 0; i < len(parts) && err == nil; i++ {
+			_, err = f.Write(parts[i])
+		}
+		if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
 			err = root.Rename(partial, key)
 		}
 		if err != nil {
 			return errors.Join(err, root.Remove(partial))
 		}
-		return syncAndClose(root.Open(path.Dir(key)))
+		return syncDir(root.Open(path.Dir(key)))
 	})
 }
 
@@ -129,7 +136,7 @@ func (d dir) Delete(_ context.Context, key string) error {
 	return d.with(func(root *os.Root) error {
 		err := root.Remove(key)
 		if err == nil {
-			err = syncAndClose(root.Open(path.Dir(key)))
+			err = syncDir(root.Open(path.Dir(key)))
 		}
 		if err != nil && !errors.Is(err, fs.ErrNotExist) {
 			return err

@@ -1,16 +1,17 @@
 package store
 
 import (
-	"bytes"
 	"cmp"
 	"context"
 	"crypto/x509"
 	"errors"
 	"fmt"
+	"io"
 	"io/fs"
 	"net/http"
 	"net/url"
 	"strings"
+	"sync/atomic"
 
 	"github.com/minio/minio-go/v7"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
@@ -32,6 +33,8 @@ type s3 struct {
 	client *minio.Core
 	bucket string
 	prefix string // empty, or ends with a slash
+
+	reached atomic.Bool // a call has succeeded
 }
 
 // openS3 opens bucket/prefix.
@@ -58,9 +61,10 @@ func openS3(location string, opt S3Options) (*s3, error) {
 		return nil, err
 	}
 	client, err := minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: creds, Secure: endpoint.Scheme == "https", Region: cmp.Or(opt.Region, opt.Getenv("AWS_REGION")), Transport: transport,
+		Creds: creds, Secure: endpoint.Scheme == "https", Transport: transport, MaxRetries: libraryAttempts,
+		Region: cmp.Or(opt.Region, opt.Getenv("AWS_REGION"), opt.Getenv("AWS_DEFAULT_REGION")),
 	})
-	return &s3{client, bucket, prefix}, err
+	return &s3{client: client, bucket: bucket, prefix: prefix}, err
 }
 
 // parseEndpoint does not repeat a bad value, which may hold credentials.
@@ -91,36 +95,43 @@ func newTransport(caFile string) (*http.Transport, error) {
 	return transport, nil
 }
 
-// explain adds S3's error code, and maps it to the errors of a file system.
-func (s *s3) explain(err error) error {
-	var response minio.ErrorResponse
-	switch {
-	case !errors.As(err, &response):
-		return err
-	case response.Code == "NoSuchKey":
-		return fs.ErrNotExist
-	case response.Code == "NoSuchBucket":
-		return fmt.Errorf("bucket %s does not exist", s.bucket)
-	case response.StatusCode == http.StatusForbidden, response.StatusCode == http.StatusUnauthorized:
-		return fmt.Errorf("%w: %s: check the S3 credentials and their policy", fs.ErrPermission, response.Code)
-	}
-	return fmt.Errorf("%s: %w", response.Code, err)
-}
-
 // Put sends one request, whose Content-MD5 the service checks.
-func (s *s3) Put(ctx context.Context, key string, data []byte) error {
-	_, err := s.client.Client.PutObject(ctx, s.bucket, s.prefix+key, bytes.NewReader(data), int64(len(data)),
-		minio.PutObjectOptions{SendContentMd5: true, DisableMultipart: true, DisableContentSha256: true})
-	return s.explain(err)
+func (s *s3) Put(ctx context.Context, key string, parts ...[]byte) error {
+	var size int64
+	for _, part := range parts {
+		size += int64(len(part))
+	}
+	return s.retry(ctx, func() error {
+		_, err := s.client.Client.PutObject(ctx, s.bucket, s.prefix+key, io.NewSectionReader(joined(parts), 0, size), size,
+			minio.PutObjectOptions{SendContentMd5: true, DisableMultipart: true, DisableContentSha256: true})
+		return err
+	})
 }
 
-func (s *s3) Get(ctx context.Context, key string, limit int64) ([]byte, error) {
-	body, info, _, err := s.client.GetObject(ctx, s.bucket, s.prefix+key, minio.GetObjectOptions{})
-	if err != nil {
-		return nil, s.explain(err)
+// joined reads byte slices as one, without a copy of the whole.
+type joined [][]byte
+
+func (j joined) ReadAt(p []byte, offset int64) (n int, err error) {
+	for _, part := range j {
+		skip := min(offset, int64(len(part)))
+		n, offset = n+copy(p[n:], part[skip:]), offset-skip
 	}
-	data, err := readObject(body, info.Size, limit)
-	return data, errors.Join(err, body.Close())
+	if n < len(p) {
+		return n, io.EOF
+	}
+	return n, nil
+}
+
+func (s *s3) Get(ctx context.Context, key string, limit int64) (data []byte, err error) {
+	err = s.retry(ctx, func() error {
+		body, info, _, err := s.client.GetObject(ctx, s.bucket, s.prefix+key, minio.GetObjectOptions{})
+		if err != nil {
+			return err
+		}
+		data, err = readObject(body, info.Size, limit)
+		return errors.Join(err, body.Close())
+	})
+	return data, err
 }
 
 func (s *s3) List(ctx context.Context, dir string) ([]Entry, error) {
@@ -138,17 +149,21 @@ func (s *s3) Dirs(ctx context.Context) (names []string, err error) {
 }
 
 func (s *s3) list(ctx context.Context, prefix string, recursive bool) (entries []Entry, err error) {
-	for o := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: recursive}) {
-		if o.Err != nil {
-			return nil, s.explain(o.Err)
+	err = s.retry(ctx, func() error {
+		entries = nil
+		for o := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: recursive}) {
+			if o.Err != nil {
+				return o.Err
+			}
+			if !recursive || !strings.HasSuffix(o.Key, "/") { // some tools store an empty object for each directory
+				entries = append(entries, Entry{strings.TrimPrefix(o.Key, s.prefix), o.Size, o.LastModified})
+			}
 		}
-		if !recursive || !strings.HasSuffix(o.Key, "/") { // some tools store an empty object for each directory
-			entries = append(entries, Entry{strings.TrimPrefix(o.Key, s.prefix), o.Size, o.LastModified})
-		}
-	}
-	return entries, ctx.Err() // a canceled listing ends without an error
+		return ctx.Err() // a canceled listing ends without an error
+	})
+	return entries, err
 }
 
 func (s *s3) Delete(ctx context.Context, key string) error {
-	return s.explain(s.client.RemoveObject(ctx, s.bucket, s.prefix+key, minio.RemoveObjectOptions{}))
+	return s.retry(ctx, func() error { return s.client.RemoveObject(ctx, s.bucket, s.prefix+key, minio.RemoveObjectOptions{}) })
 }

@@ -14,9 +14,9 @@ import (
 
 // Errors that callers branch on. A missing object is fs.ErrNotExist, and a lack of permission fs.ErrPermission.
 var (
-	ErrOptions  = errors.New("invalid store")
-	ErrTimeout  = errors.New("the store did not respond")
-	ErrTooLarge = errors.New("the object is larger than expected")
+	ErrOptions     = errors.New("invalid store")
+	ErrUnavailable = errors.New("the store is unavailable")
+	ErrTooLarge    = errors.New("the object is larger than expected")
 )
 
 // Entry describes one object.
@@ -28,8 +28,8 @@ type Entry struct {
 
 // Store is safe for concurrent use.
 type Store interface {
-	// Put writes an object atomically and durably. After an error it may still read data.
-	Put(ctx context.Context, key string, data []byte) error
+	// Put writes the concatenation of parts, atomically and durably. After an error it may still read them, and the object may appear.
+	Put(ctx context.Context, key string, parts ...[]byte) error
 	// Get reads an object of at most limit bytes.
 	Get(ctx context.Context, key string, limit int64) ([]byte, error)
 	// List returns the objects below a directory, at any depth. A missing directory is empty.
@@ -43,7 +43,7 @@ type Store interface {
 // Options configures Open.
 type Options struct {
 	Create  bool          // create a missing directory; a bucket must exist
-	Timeout time.Duration // of one call
+	Timeout time.Duration // of one call, including its retries
 	S3      S3Options
 }
 
@@ -53,9 +53,9 @@ func Open(location string, opt Options) (Store, error) {
 	switch {
 	case location == "":
 		return nil, fmt.Errorf("%w: the location is empty", ErrOptions)
-	case !isURL:
+	case !isURL && !strings.HasPrefix(strings.ToLower(location), "s3:"): // a mistyped URL must not become a local directory
 		return WithTimeout(dir{location, opt.Create}, opt.Timeout), nil
-	case scheme != "s3": // the URL is not repeated, because it may hold credentials
+	case !isURL || scheme != "s3": // the URL is not repeated, because it may hold credentials
 		return nil, fmt.Errorf("%w: the location must be a directory or s3://bucket/prefix", ErrOptions)
 	}
 	s, err := openS3(rest, opt.S3)
@@ -75,7 +75,7 @@ type limited struct {
 
 // within abandons a call that ignores its context, as one to a hung network file system does.
 func within[T any](ctx context.Context, l limited, op string, call func(context.Context) (T, error)) (T, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, l.timeout, fmt.Errorf("%w within %s", ErrTimeout, l.timeout))
+	ctx, cancel := context.WithTimeoutCause(ctx, l.timeout, fmt.Errorf("%w: no response within %s", ErrUnavailable, l.timeout))
 	defer cancel()
 	type result struct {
 		value T
@@ -110,8 +110,8 @@ func (l limited) change(ctx context.Context, verb, key string, call func(context
 	return err
 }
 
-func (l limited) Put(ctx context.Context, key string, data []byte) error {
-	return l.change(ctx, "write", key, func(ctx context.Context) error { return l.store.Put(ctx, key, data) })
+func (l limited) Put(ctx context.Context, key string, parts ...[]byte) error {
+	return l.change(ctx, "write", key, func(ctx context.Context) error { return l.store.Put(ctx, key, parts...) })
 }
 
 func (l limited) Delete(ctx context.Context, key string) error {
@@ -130,12 +130,17 @@ func (l limited) Dirs(ctx context.Context) ([]string, error) {
 	return within(ctx, l, "list the store", l.store.Dirs)
 }
 
-// readObject reads an object whose size the store has reported.
-func readObject(r io.Reader, size, limit int64) ([]byte, error) {
-	if size < 0 || size > limit {
-		return nil, fmt.Errorf("%w: %d bytes, at most %d", ErrTooLarge, size, limit)
+// readObject reads an object whose size the store has reported. It is -1 behind a proxy that uses chunked encoding.
+func readObject(r io.Reader, size, limit int64) (data []byte, err error) {
+	if size < 0 {
+		data, err = io.ReadAll(io.LimitReader(r, limit+1))
+		size = int64(len(data))
+	} else if size <= limit {
+		data = make([]byte, size)
+		_, err = io.ReadFull(r, data)
 	}
-	data := make([]byte, size)
-	_, err := io.ReadFull(r, data)
+	if size > limit {
+		return nil, fmt.Errorf("%w: it has more than %d bytes", ErrTooLarge, limit)
+	}
 	return data, err
 }

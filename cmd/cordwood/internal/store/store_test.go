@@ -24,7 +24,7 @@ func TestDirectory(t *testing.T) {
 
 	s, err = Open(root, Options{Create: true, Timeout: time.Minute})
 	require.NoError(t, err)
-	require.NoError(t, s.Put(ctx, "a/b/c", []byte("data")))
+	require.NoError(t, s.Put(ctx, "a/b/c", []byte("da"), nil, []byte("ta")))
 	require.NoError(t, filepath.Walk(root, func(name string, info fs.FileInfo, err error) error {
 		require.Zero(t, info.Mode().Perm()&0o077, "others may access %s", name)
 		return err
@@ -43,6 +43,15 @@ func TestDirectory(t *testing.T) {
 	dirs, err := s.Dirs(ctx)
 	require.NoError(t, err)
 	require.Empty(t, dirs)
+}
+
+// A pipe rejects fsync as a directory on SMB does.
+func TestDirectoryThatCannotBeSynced(t *testing.T) {
+	r, w, err := os.Pipe()
+	require.NoError(t, err)
+	require.Error(t, w.Sync())
+	require.NoError(t, w.Close())
+	require.NoError(t, syncDir(r, nil))
 }
 
 func TestNothingLeadsOutOfTheDirectory(t *testing.T) {
@@ -66,7 +75,7 @@ const secret = "do-not-print-me"
 
 // s3Options has static credentials in its environment, which more extends. It ignores that of the process.
 func s3Options(endpoint string, more map[string]string) Options {
-	env := map[string]string{"AWS_ACCESS_KEY_ID": "static-id", "AWS_SECRET_ACCESS_KEY": secret, "AWS_REGION": "test"}
+	env := map[string]string{"AWS_ACCESS_KEY_ID": "static-id\n", "AWS_SECRET_ACCESS_KEY": secret, "AWS_REGION": "test"}
 	return Options{Timeout: time.Minute, S3: S3Options{Endpoint: endpoint, Getenv: func(name string) string {
 		if value, ok := more[name]; ok {
 			return value
@@ -96,6 +105,8 @@ func TestOpenRejectsBadOptionsWithoutRepeatingSecrets(t *testing.T) {
 		{"", Options{}, "empty"},
 		{"ftp://user:" + secret + "@host/x", Options{}, "a directory or s3://"},
 		{"s3://id:" + secret + "@bucket/x", s3Options(endpoint, nil), "without credentials"},
+		{"s3:/bucket/x", Options{}, "a directory or s3://"},
+		{"s3:bucket", Options{}, "a directory or s3://"},
 		{"s3://bucket/a/../b", s3Options(endpoint, nil), "s3://bucket/prefix"},
 		{"s3://bucket", s3Options("", nil), "--s3-endpoint or AWS_ENDPOINT_URL_S3) is not set"},
 		{"s3://bucket", s3Options(strings.Replace(endpoint, "//", "//id:"+secret+"@", 1), nil), "must be http"},
@@ -136,7 +147,7 @@ func TestS3Errors(t *testing.T) {
 	opt.Timeout = 50 * time.Millisecond
 	s, err = Open("s3://bucket/prefix", opt)
 	require.NoError(t, err)
-	require.ErrorIs(t, s.Put(ctx, "hang", []byte("x")), ErrTimeout)
+	require.ErrorIs(t, s.Put(ctx, "hang", []byte("x")), ErrUnavailable)
 }
 
 // One local server plays the S3 service, the token service and the instance's credential service.
@@ -206,6 +217,11 @@ func TestParseCredentials(t *testing.T) {
 	require.Equal(t, staticKeys{id: "b", secret: "c/d="}, keys)
 	_, err = parseCredentials(text, "default")
 	require.EqualError(t, err, "profile default lacks aws_access_key_id or aws_secret_access_key")
+	keys, err = parseCredentials("[profile p]\naws_access_key_id: a\naws_secret_access_key = two words#1 ; old\n", "p")
+	require.NoError(t, err)
+	require.Equal(t, staticKeys{id: "a", secret: "two words#1"}, keys)
+	_, err = parseCredentials("aws_access_key_id=a\naws_access_key_id=b", "default")
+	require.EqualError(t, err, "line 2 sets aws_access_key_id a second time")
 	_, err = parseCredentials(secret, "default")
 	require.EqualError(t, err, "line 1 is neither [profile] nor name = value")
 }

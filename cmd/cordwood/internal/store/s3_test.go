@@ -1,0 +1,103 @@
+package store
+
+import (
+	"encoding/pem"
+	"fmt"
+	"io"
+	"io/fs"
+	"log"
+	"net/http"
+	"net/http/httptest"
+	"os"
+	"path"
+	"path/filepath"
+	"sync/atomic"
+	"testing"
+	"testing/iotest"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func open(t *testing.T, opt Options) Store {
+	s, err := Open("s3://bucket", opt)
+	require.NoError(t, err)
+	return s
+}
+
+func fail(w http.ResponseWriter, status int, code string) {
+	w.WriteHeader(status)
+	_, _ = fmt.Fprintf(w, "<Error><Code>%s</Code><Message>the service explains</Message></Error>", code)
+}
+
+// beginObject writes the headers of an object and its first bytes. Without a length, the rest is chunked.
+func beginObject(w http.ResponseWriter, length, data string) {
+	w.Header().Set("Last-Modified", time.Now().UTC().Format(http.TimeFormat))
+	if length != "" {
+		w.Header().Set("Content-Length", length)
+	}
+	_, _ = io.WriteString(w, data)
+	_ = http.NewResponseController(w).Flush()
+}
+
+func TestS3OutageIsRetriedOnceTheServiceHasWorked(t *testing.T) {
+	t.Parallel()
+	var failures atomic.Int32
+	s := open(t, s3Options(serve(t, func(w http.ResponseWriter, r *http.Request) {
+		switch failing := failures.Add(-1) >= 0; {
+		case failing && r.Method == http.MethodGet:
+			beginObject(w, "4", "da")
+		case failing:
+			fail(w, http.StatusServiceUnavailable, "SlowDown")
+		case r.Method == http.MethodGet:
+			beginObject(w, "4", "data")
+		}
+	}), nil))
+	failures.Store(libraryAttempts)
+	err := s.Put(t.Context(), "key", []byte("data"))
+	require.ErrorIs(t, err, ErrUnavailable)
+	require.ErrorContains(t, err, "SlowDown")
+	require.NoError(t, s.Put(t.Context(), "key", []byte("data")))
+
+	failures.Store(libraryAttempts)
+	require.NoError(t, s.Put(t.Context(), "key", []byte("data")))
+	failures.Store(1)
+	data, err := s.Get(t.Context(), "key", 4)
+	require.NoError(t, err, "the connection was closed inside the body")
+	require.Equal(t, "data", string(data))
+}
+
+func TestS3ObjectWithoutALength(t *testing.T) {
+	s := open(t, s3Options(serve(t, func(w http.ResponseWriter, _ *http.Request) { beginObject(w, "", "data") }), nil))
+	data, err := s.Get(t.Context(), "key", 4)
+	require.NoError(t, err)
+	require.Equal(t, "data", string(data))
+	_, err = s.Get(t.Context(), "key", 3)
+	require.ErrorIs(t, err, ErrTooLarge)
+}
+
+func TestS3ForbiddenIsNotAlwaysBlamedOnTheCredentials(t *testing.T) {
+	s := open(t, s3Options(serve(t, func(w http.ResponseWriter, r *http.Request) { fail(w, http.StatusForbidden, path.Base(r.URL.Path)) }), nil))
+	for code, want := range map[string]string{"RequestTimeTooSkewed": "the clocks", "InvalidObjectState": "archive storage class"} {
+		_, err := s.Get(t.Context(), code, 1)
+		require.ErrorContains(t, err, want)
+		require.NotErrorIs(t, err, fs.ErrPermission)
+	}
+}
+
+func TestS3WithAPrivateCA(t *testing.T) {
+	t.Parallel()
+	server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))
+	server.Config.ErrorLog = log.New(io.Discard, "", 0)
+	server.StartTLS()
+	defer server.Close()
+	opt := s3Options(server.URL, nil)
+	require.ErrorContains(t, open(t, opt).Put(t.Context(), "key", nil), "--s3-ca")
+	opt.S3.CAFile = filepath.Join(t.TempDir(), "ca.pem")
+	require.NoError(t, os.WriteFile(opt.S3.CAFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600))
+	require.NoError(t, open(t, opt).Put(t.Context(), "key", nil))
+}
+
+func TestJoined(t *testing.T) {
+	require.NoError(t, iotest.TestReader(io.NewSectionReader(joined{[]byte("ab"), nil, []byte("c"), []byte("defg")}, 0, 7), []byte("abcdefg")))
+}
