@@ -62,7 +62,8 @@ func newBackupRestore(a *app, shared *backupFlags) *cobra.Command {
 	flags.StringArrayVarP(&f.configs, "config", "c", nil, "Override a config of every restored topic, KEY=VALUE; repeatable")
 	flags.Int16VarP(&f.Replication, "replication", "r", 0, "Replication factor (default: that of the source)")
 	flags.BoolVar(&f.AllowExpired, "allow-expired", false, "Restore records older than retention.ms, although retention will delete them")
-	flags.StringVar(&f.acls, "acls", string(logcopy.ACLsSelected), "ACLs to restore: selected (of the restored topics and groups), all or none")
+	flags.StringVar(&f.acls, "acls", string(logcopy.ACLsSelected),
+		"ACLs to restore: selected (of the restored topics and groups), all or none")
 	flags.BoolVar(&f.Quotas, "quotas", false, "Also restore client quotas, replacing values that are set")
 	return shared.copies(cmd)
 }

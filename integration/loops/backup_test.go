@@ -3,12 +3,15 @@
 package loops
 
 import (
+	"bufio"
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -329,6 +332,38 @@ func TestRestoreKeepsUnusualRecordsAndPartitions(t *testing.T) {
 	_, want := offsetRange(t, admin, "markers", 0)
 	_, got := offsetRange(t, kadm.NewClient(kafkaClient(t, target)), "markers", 0)
 	require.Equal(t, want, got)
+}
+
+func TestRestoreAbortsATransactionThatTheBackupCutOff(t *testing.T) {
+	t.Parallel()
+	c, dir := start(t, 1, harness.Options{}), t.TempDir()
+	seeds := c.Bootstrap()
+	topic(t, c, "txn", 1)
+	begin := func(name string) *kgo.Client {
+		p := kafkaClient(t, seeds, kgo.TransactionalID(name), kgo.TransactionTimeout(5*time.Minute))
+		require.NoError(t, p.BeginTransaction())
+		sendBatch(t, p, "txn", 0, name)
+		return p
+	}
+	early := begin("early")
+	create := cliCommand(t, seeds, "backup create %s -v", dir)
+	log, err := create.StderrPipe()
+	require.NoError(t, err)
+	require.NoError(t, create.Start())
+	// The log start offset, the high watermark, and then the last stable offset, for which it waits.
+	for lines, requests := bufio.NewScanner(log), 0; requests < 3; requests += strings.Count(lines.Text(), "ListOffsets of") {
+		require.True(t, lines.Scan())
+	}
+	begin("late")
+	require.NoError(t, early.EndTransaction(t.Context(), kgo.TryCommit))
+	rest, err := io.ReadAll(log)
+	require.NoError(t, errors.Join(err, create.Wait()), "%s", rest)
+
+	require.Contains(t, cli(t, seeds, 0, "backup restore %s --rename txn=copy -o json", dir), `"abortedTransactions": 1`)
+	sendBatch(t, kafkaClient(t, seeds), "copy", 0, "local")
+	require.Contains(t, readRecords(t, seeds, "copy", 0, kgo.ReadUncommitted()), `"late"`)
+	committed := readRecords(t, seeds, "copy", 0, kgo.ReadCommitted())
+	require.Equal(t, []string{`"early"`, `"local"`}, regexp.MustCompile(`"\w+"`).FindAllString(committed, -1))
 }
 
 // With -update, this writes the sample of the current format if there is none. A sample never changes.

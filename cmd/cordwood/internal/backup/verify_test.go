@@ -167,7 +167,8 @@ func TestAllowIsNeverRestoredWithoutItsDenies(t *testing.T) {
 	const literal, prefixed = kmsg.ACLResourcePatternTypeLiteral, kmsg.ACLResourcePatternTypePrefixed
 	source := []access.Rule{acl(allow, "pay", literal), acl(deny, "pa", prefixed), acl(allow, "*", literal), acl(deny, "other", literal)}
 	renamed := []access.Rule{acl(allow, "old", literal), acl(deny, "old", literal)}
-	for scope, want := range map[logcopy.ACLScope][]access.Rule{logcopy.ACLsSelected: renamed, logcopy.ACLsAll: slices.Concat(source, renamed)} {
+	all := slices.Concat(source, renamed)
+	for scope, want := range map[logcopy.ACLScope][]access.Rule{logcopy.ACLsSelected: renamed, logcopy.ACLsAll: all} {
 		r := restoration{m: &manifest{Topics: []topic{{Name: "pay"}}, ACLs: source},
 			opt: RestoreOptions{ACLs: scope, Rename: map[string]string{"pay": "old"}}}
 		got, err := r.selectACLs()

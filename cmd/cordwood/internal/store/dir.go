@@ -122,13 +122,23 @@ func (d dir) Dirs(context.Context) (names []string, err error) {
 	err = d.with(func(root *os.Root) error {
 		entries, err := fs.ReadDir(root.FS(), ".")
 		for _, e := range entries {
-			if e.IsDir() {
+			if e.IsDir() && !holdsNoFile(root, e.Name()) {
 				names = append(names, e.Name())
 			}
 		}
 		return err
 	})
 	return names, err
+}
+
+// holdsNoFile recognizes what a failed write leaves. An unreadable directory does not count as empty.
+func holdsNoFile(root *os.Root, name string) bool {
+	return fs.WalkDir(root.FS(), name, func(_ string, e fs.DirEntry, err error) error {
+		if err == nil && !e.IsDir() {
+			return fs.ErrExist
+		}
+		return err
+	}) == nil
 }
 
 // Delete is durable, because callers rely on the order of their deletions. It also removes directories that become empty.

@@ -77,7 +77,8 @@ func TestS3ObjectWithoutALength(t *testing.T) {
 }
 
 func TestS3ForbiddenIsNotAlwaysBlamedOnTheCredentials(t *testing.T) {
-	s := open(t, s3Options(serve(t, func(w http.ResponseWriter, r *http.Request) { fail(w, http.StatusForbidden, path.Base(r.URL.Path)) }), nil))
+	endpoint := serve(t, func(w http.ResponseWriter, r *http.Request) { fail(w, http.StatusForbidden, path.Base(r.URL.Path)) })
+	s := open(t, s3Options(endpoint, nil))
 	for code, want := range map[string]string{"RequestTimeTooSkewed": "the clocks", "InvalidObjectState": "archive storage class"} {
 		_, err := s.Get(t.Context(), code, 1)
 		require.ErrorContains(t, err, want)
@@ -94,10 +95,12 @@ func TestS3WithAPrivateCA(t *testing.T) {
 	opt := s3Options(server.URL, nil)
 	require.ErrorContains(t, open(t, opt).Put(t.Context(), "key", nil), "--s3-ca")
 	opt.S3.CAFile = filepath.Join(t.TempDir(), "ca.pem")
-	require.NoError(t, os.WriteFile(opt.S3.CAFile, pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw}), 0o600))
+	ca := pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: server.Certificate().Raw})
+	require.NoError(t, os.WriteFile(opt.S3.CAFile, ca, 0o600))
 	require.NoError(t, open(t, opt).Put(t.Context(), "key", nil))
 }
 
 func TestJoined(t *testing.T) {
-	require.NoError(t, iotest.TestReader(io.NewSectionReader(joined{[]byte("ab"), nil, []byte("c"), []byte("defg")}, 0, 7), []byte("abcdefg")))
+	parts := joined{[]byte("ab"), nil, []byte("c"), []byte("defg")}
+	require.NoError(t, iotest.TestReader(io.NewSectionReader(parts, 0, 7), []byte("abcdefg")))
 }

@@ -34,7 +34,7 @@ type Store interface {
 	Get(ctx context.Context, key string, limit int64) ([]byte, error)
 	// List returns the objects below a directory, at any depth. A missing directory is empty.
 	List(ctx context.Context, dir string) ([]Entry, error)
-	// Dirs returns the names of the top-level directories.
+	// Dirs returns the names of the top-level directories that hold objects.
 	Dirs(ctx context.Context) ([]string, error)
 	// Delete removes an object, if it exists.
 	Delete(ctx context.Context, key string) error

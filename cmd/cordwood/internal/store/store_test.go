@@ -40,6 +40,8 @@ func TestDirectory(t *testing.T) {
 
 	require.NoError(t, s.Delete(ctx, "a/b/c"))
 	require.NoError(t, s.Delete(ctx, "a/b/c"))
+	require.NoDirExists(t, filepath.Join(root, "a"))
+	require.NoError(t, os.MkdirAll(filepath.Join(root, "failed", "write"), 0o700))
 	dirs, err := s.Dirs(ctx)
 	require.NoError(t, err)
 	require.Empty(t, dirs)
@@ -130,8 +132,7 @@ func TestS3Errors(t *testing.T) {
 			<-release
 			return
 		}
-		w.WriteHeader(map[string]int{"SignatureDoesNotMatch": 403, "NoSuchKey": 404, "NoSuchBucket": 404, "XMinioStorageFull": 507}[code])
-		_, _ = fmt.Fprintf(w, "<Error><Code>%s</Code><Message>the service explains</Message></Error>", code)
+		fail(w, map[string]int{"SignatureDoesNotMatch": 403, "NoSuchKey": 404, "NoSuchBucket": 404, "XMinioStorageFull": 507}[code], code)
 	}), nil)
 	ctx := t.Context()
 	s, err := Open("s3://bucket/prefix", opt)
