@@ -86,7 +86,8 @@ race: ## run the unit tests under the race detector, except those that only read
 .PHONY: integration
 integration: build ## run real nodes on loopback: a few rounds of every fault loop
 	$(LOOP) -run '$(LOADED)' -rounds $(ROUNDS) -seed $(SEED)
-	$(LOOP) -skip '$(LOADED)|$(MEASURED)|$(RELEASED)|TestComposeGuides' -rounds 1 -seed $(SEED) -slow-for 15s
+	$(LOOP) -skip '$(LOADED)|$(MEASURED)|$(RELEASED)|TestComposeGuides|^TestMirror' -rounds 1 -seed $(SEED) -slow-for 15s
+	$(LOOP) -run '^TestMirror' -parallel 6
 
 .PHONY: compat
 compat: build ## check that the public surface and the data of every release still work (RECORD=<commit> pins a new one)
@@ -258,6 +259,11 @@ backup-s3: build ## back up a cluster under load to a local MinIO, destroy it an
 backup-kafka: build ## back up a real Kafka and restore it into Cordwood (needs Java and Maven)
 	$(KAFKA) install
 	$(LOOP) -run TestBackupOfKafka -kafka "$(CURDIR)/$(KAFKA)"
+
+.PHONY: mirror-kafka
+mirror-kafka: build ## mirror a real Kafka that loses, deletes and compacts records (needs Java and Maven)
+	$(KAFKA) install
+	$(LOOP) -run 'TestMirrorSource|TestMirrorCrossesHugeGaps' -parallel 4 -kafka "$(CURDIR)/$(KAFKA)"
 
 .PHONY: mixed
 mixed: build ## upgrade a cluster of each release node by node under load, with a rollback
