@@ -22,6 +22,9 @@ func newTransfer(p *partition, chunk logcopy.Chunk, sourceEpoch int32) transfer 
 	return transfer{&logcopy.Imported{Item: logcopy.Item{Partition: p.target}, ImportEpoch: p.topic.ref.Epoch, Chunk: chunk}, p, sourceEpoch}
 }
 
+// isFirst reports whether the transfer begins the target's log. An empty import at offset 0 does not: each copier starts with one.
+func (t transfer) isFirst() bool { return t.Chunk.From == 0 && t.Chunk.End > 0 }
+
 func sizeOf(transfers []transfer) (bytes int) {
 	for _, t := range transfers {
 		bytes += len(t.Chunk.Batches)
@@ -76,7 +79,7 @@ func (c *copier) storeEpochs(ctx context.Context, transfers []transfer) error {
 	now := time.Now()
 	c.mu.Lock()
 	for _, t := range transfers {
-		if first := t.Chunk.From == 0 && t.Chunk.End > 0; first || t.sourceEpoch > t.p.sourceEpoch {
+		if t.isFirst() || t.sourceEpoch > t.p.sourceEpoch {
 			updates = append(updates, metadata.MirrorTopicUpdate{ID: t.TopicID, Partitions: []metadata.MirrorPartitionUpdate{
 				{Partition: t.Number, SourceEpoch: &t.sourceEpoch, FirstImportAt: now.UnixMilli()},
 			}})
@@ -92,7 +95,7 @@ func (c *copier) storeEpochs(ctx context.Context, transfers []transfer) error {
 	defer c.mu.Unlock()
 	for _, t := range transfers {
 		t.p.sourceEpoch, t.p.sentEnd = max(t.p.sourceEpoch, t.sourceEpoch), max(t.p.sentEnd, t.Chunk.End)
-		if t.Chunk.From == 0 {
+		if t.isFirst() {
 			t.p.firstImport = now
 		}
 	}
