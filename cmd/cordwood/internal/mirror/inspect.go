@@ -20,6 +20,7 @@ type inspection struct {
 	offsets   []logcopy.GroupOffset       // of the source, under the local names
 	blockers  []error
 	permanent bool // waiting will not help
+	partial   bool // a leader did not respond
 }
 
 func (i *inspection) block(format string, args ...any) {
@@ -81,8 +82,10 @@ func (l *Link) inspectLogs(ctx context.Context, i *inspection, names []string) {
 			i.permanent = true
 		case err != nil:
 			i.block("%s: source: %w", p, err)
+			i.partial = true
 		case targetErr != nil:
 			i.block("%s: %w", p, targetErr)
+			i.partial = true
 		case !valid && stored.SourceEpoch != record.NoEpoch:
 			i.block("%s has diverged from its source", p)
 		case end != sourceEnds[n].Offset:

@@ -63,7 +63,7 @@ func (l *Link) Promote(ctx context.Context, opt PromoteOptions) (*Promotion, err
 	if result.Warnings, err = l.finishCopy(ctx, settled); err != nil {
 		return nil, err
 	}
-	last, err := l.inspect(ctx, opt.Topics)
+	last, err := l.inspectFully(ctx, opt.Topics)
 	switch {
 	case err != nil:
 		return nil, err
@@ -103,6 +103,16 @@ func (l *Link) awaitSettled(ctx context.Context, opt PromoteOptions) (*inspectio
 		}
 		if !client.Pause(ctx, inspectInterval) {
 			return nil, ctx.Err()
+		}
+	}
+}
+
+// inspectFully repeats an inspection that a leader change has interrupted, for at most stepTimeout.
+func (l *Link) inspectFully(ctx context.Context, topics []string) (*inspection, error) {
+	for deadline := time.Now().Add(stepTimeout); ; {
+		i, err := l.inspect(ctx, topics)
+		if err != nil || !i.partial || time.Now().After(deadline) || !client.Pause(ctx, inspectInterval) {
+			return i, err
 		}
 	}
 }
