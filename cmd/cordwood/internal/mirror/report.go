@@ -37,6 +37,9 @@ type lagSample struct {
 // report stores what has changed in the partitions, and then the report: its CheckedAt vouches for every partition that is not marked as
 // behind. m is nil if the source could not be measured.
 func (c *copier) report(ctx context.Context, m *measurement, found *findings) error {
+	if ctx.Err() != nil { // the findings are only the effects of the shutdown
+		return ctx.Err()
+	}
 	updates, stops, lag := c.partitionUpdates(m, found)
 	report := c.State.Report
 	if report.Problems = problemTexts(found.problems); m != nil {
