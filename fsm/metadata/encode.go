@@ -46,6 +46,8 @@ type headFrame struct {
 	NextPID     int64  `json:"nextProducerId"`
 	NextRequest uint64 `json:"nextRequest"`
 	DecoyKey    []byte `json:"decoyKey,omitempty"` // since metadata level 7
+
+	DeletedImportEpoch int32 `json:"deletedImportEpoch,omitempty"` // since metadata level 11
 }
 
 type requestFrame struct {
@@ -78,7 +80,9 @@ type endFrame struct {
 // Encode writes the state. On a State returned by Capture it may run concurrently with apply.
 func (s *State) Encode(w io.Writer) error {
 	e := frameWriter{w: bufio.NewWriterSize(w, 64<<10)}
-	e.frame(frameHead, headFrame{s.head.index, s.head.level, s.head.clusterID, s.head.nextPID, s.requests.next, s.head.decoyKey})
+	e.frame(frameHead, headFrame{
+		s.head.index, s.head.level, s.head.clusterID, s.head.nextPID, s.requests.next, s.head.decoyKey, s.head.deletedImportEpoch,
+	})
 	for b := range s.head.Brokers() {
 		e.frame(frameBroker, b)
 	}
@@ -252,6 +256,7 @@ func (d *stateReader) head(body []byte) error {
 	}
 	h := &d.s.head
 	h.index, h.level, h.clusterID, h.nextPID = f.Index, f.Level, f.ClusterID, f.NextPID
+	h.deletedImportEpoch = f.DeletedImportEpoch
 	h.decoyKey = f.DecoyKey
 	d.s.requests.next = f.NextRequest
 	return nil

@@ -17,6 +17,8 @@ type Image struct {
 	level     int32
 	clusterID string
 	nextPID   int64 // first producer id of the next block
+	// deletedImportEpoch is the highest import epoch of any deleted topic.
+	deletedImportEpoch int32
 
 	brokers *btree.Map[int32, *Broker]
 	// brokerConfigs holds dynamic configs by broker; NoNode has the cluster defaults.

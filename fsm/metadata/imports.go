@@ -98,7 +98,10 @@ func (c *TopicConfigChange) CheckImport(t *Topic) error {
 }
 
 // beginImport makes a new topic read-only, and defers its commit rule until promotion. template is that of its partitions.
-func beginImport(t *Topic, template *Partition, requested Import) error {
+//
+// Its import epoch starts above those of deleted topics. Most requests name a topic, not its id, so the importer of a deleted topic could
+// otherwise change a new one of the same name.
+func (s *State) beginImport(t *Topic, template *Partition, requested Import) error {
 	if requested.Owner == "" || len(requested.Owner) > maxImportOwner || InternalTopic(t.Name) {
 		return reject(ErrInvalidRequest, "an import needs an owner of 1 to %d bytes, and a topic that is not internal", maxImportOwner)
 	}
@@ -106,7 +109,7 @@ func beginImport(t *Topic, template *Partition, requested Import) error {
 	if template.Rule != RuleISR {
 		delete(t.Configs, SettingCommitRule)
 	}
-	template.Rule, template.ImportEpoch = RuleISR, 1
+	template.Rule, template.ImportEpoch = RuleISR, s.head.deletedImportEpoch+1
 	return nil
 }
 

@@ -78,6 +78,23 @@ func TestConfigChangeOfAnImporterIsFenced(t *testing.T) {
 	require.Equal(t, "40", retention())
 }
 
+func TestImporterOfADeletedTopicIsFencedInItsSuccessor(t *testing.T) {
+	w := newWorldOf(t, ImportLevel, 1, 2, 3)
+	id := topicID("t")
+	require.NoError(t, w.importTopic("t", RuleISR))
+	require.NoError(t, w.apply(&ClaimImports{Topics: []ImportRef{{id, 1}}}).Err)
+	require.NoError(t, w.one(&DeleteTopics{Topics: []record.TopicID{id}}))
+	var err error
+	w.s, err = DecodeState(bytes.NewReader(encoded(t, w.s)))
+	require.NoError(t, err)
+
+	require.NoError(t, w.importTopic("t", RuleISR))
+	p := w.at(record.PartitionID{Topic: id})
+	require.ErrorIs(t, p.CheckWriter(1), ErrImportFenced)
+	require.ErrorIs(t, p.CheckWriter(2), ErrImportFenced)
+	require.NoError(t, p.CheckWriter(3))
+}
+
 func TestPromotionIsAtomicAndRepeatable(t *testing.T) {
 	w := newWorldOf(t, ImportLevel, 1, 2, 3)
 	require.NoError(t, w.importTopic("a", RuleISR))

@@ -39,7 +39,7 @@ func (s *State) createTopic(n NewTopic) error {
 	}
 	t := &Topic{ID: n.ID, Name: n.Name, Configs: maps.Clone(n.Configs)}
 	if n.Import != nil {
-		if err := beginImport(t, &template, *n.Import); err != nil {
+		if err := s.beginImport(t, &template, *n.Import); err != nil {
 			return err
 		}
 	}
@@ -184,6 +184,7 @@ func (s *State) deleteTopic(id record.TopicID) error {
 	for _, p := range t.Partitions {
 		s.unindexPartition(p)
 		s.pending.partitions = append(s.pending.partitions, p.ID)
+		s.head.deletedImportEpoch = max(s.head.deletedImportEpoch, p.ImportEpoch)
 	}
 	s.head.topics.Delete(t.Name)
 	s.head.names.Delete(string(id[:]))
