@@ -50,6 +50,10 @@ func (s *Shard) addPartitions(req *kmsg.AddPartitionsToTxnRequest) (kmsg.Respons
 	if slices.ContainsFunc(t.Topics, s.lossEpochDiffers) {
 		return nil, kerr.CoordinatorLoadInProgress
 	}
+	// A read-only partition would reject the marker. The sender has checked that with other metadata, and checks again when it retries.
+	if slices.ContainsFunc(partitions, func(p Partition) bool { return s.now.Image.Partition(p.ID).Importing() }) {
+		return nil, kerr.CoordinatorLoadInProgress
+	}
 	e, err := s.findWritable(t.TransactionalID, Producer{t.ProducerID, t.ProducerEpoch}, t.VerifyOnly)
 	if err == nil && !t.VerifyOnly {
 		err = s.add(e, partitions, req.Version >= batchedAddVersion)
