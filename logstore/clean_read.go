@@ -25,7 +25,8 @@ func (l *Log) ReadVisible(offset int64, maxBytes int32, bound int64, minOneBatch
 func (l *Log) readFiltered(fetchOffset int64, maxBytes int32, bound int64, minOneBatch, hideMarkers bool) (ReadInfo, error) {
 	for offset := fetchOffset; ; {
 		info, err := l.Read(offset, maxBytes, bound, minOneBatch)
-		if err != nil || len(info.Spans) == 0 || !hideMarkers && !l.mayHaveFillers(offset) {
+		// After a gap the batches are examined too, or RecordsInRead would count its offsets.
+		if err != nil || len(info.Spans) == 0 || !hideMarkers && offset == fetchOffset && !l.mayHaveFillers(offset) {
 			return info, err
 		}
 		visible, last, lastVisible, err := filterSpan(info.Spans[0], hideMarkers)

@@ -31,10 +31,14 @@ func (w importWorld) imports(batch []byte) int64 {
 	return base
 }
 
-// importRecord imports one record. With a producer it is transactional.
+// importRecord imports one record, or a tombstone for an empty value. With a producer it is transactional.
 func (w importWorld) importRecord(producer int64, key, value string) int64 {
 	w.t.Helper()
-	b := record.NewBatch(0, record.NewRecord{Key: []byte(key), Value: []byte(value), Timestamp: w.now.UnixMilli()})
+	r := record.NewRecord{Key: []byte(key), Timestamp: w.now.UnixMilli()}
+	if value != "" {
+		r.Value = []byte(value)
+	}
+	b := record.NewBatch(0, r)
 	if producer < 0 {
 		return w.imports(b)
 	}

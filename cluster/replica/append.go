@@ -68,7 +68,7 @@ func (p *Partition) Append(b *appendRequest, now time.Time) (paused <-chan struc
 	}
 	info, err := p.write(b, epoch)
 	if err == nil && !info.Duplicate && b.marker == nil {
-		p.counters.in.add(int64(len(b.Records)), int64(b.Header.Count))
+		p.counters.in.add(int64(len(b.Records)), b.count())
 	}
 
 	p.mu.Lock()

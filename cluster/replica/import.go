@@ -18,6 +18,21 @@ func (b *appendRequest) importEpoch() int32 {
 	return b.Import.Epoch
 }
 
+// count returns the number of records in b's batches, without transaction markers.
+func (b *appendRequest) count() (records int64) {
+	if b.Import == nil {
+		return int64(b.Header.Count)
+	}
+	for rest := b.Records; len(rest) > 0; {
+		h, _ := record.ParseHeader(rest) // the log has accepted them
+		if !h.IsControl() {
+			records += int64(h.Count)
+		}
+		rest = rest[h.Size():]
+	}
+	return records
+}
+
 // writeImport appends an importer's batches if the log ends where it expects. Without batches it writes nothing, but the acknowledgement
 // still waits until the whole log is committed. The caller holds writeMu.
 func (p *Partition) writeImport(b *appendRequest, epoch int32) (logstore.AppendInfo, error) {

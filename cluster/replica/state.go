@@ -48,7 +48,7 @@ func (p *Partition) oldestTxn() (partition.OpenTxn, bool) {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if _, err := p.leads(record.NoEpoch); err != nil {
+	if _, err := p.leads(record.NoEpoch); err != nil || p.rec.Importing() { // only the source or promotion can end an imported one
 		return partition.OpenTxn{}, false
 	}
 	return partition.OpenTxn{
