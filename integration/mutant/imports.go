@@ -24,6 +24,12 @@ var Imports = []Mutant{
 	{"importAnyDelete", "any writer deletes the records of a read-only topic", []Edit{
 		{replica, `hw, err = leader.HighWatermark(), p.rec.CheckWriter(importEpoch)`, `hw = leader.HighWatermark()`},
 	}},
+	{"importAnyConfig", "a fenced importer changes the topic's configs", []Edit{
+		{metadata, `err := t.Partitions[0].CheckWriter(c.ImportEpoch); err != nil`, `err := error(nil); err != nil`},
+	}},
+	{"importEpochReused", "the importer of a deleted topic changes a new one of the same name", []Edit{
+		{metadata, `s.head.deletedImportEpoch+1`, `1`},
+	}},
 
 	// Offsets.
 	{"importAnyOffset", "a repeated import is appended again, at other offsets", []Edit{
@@ -37,7 +43,7 @@ var Imports = []Mutant{
 			`Base: base, Last: min(end-1, int64(len(b.Records))-1), End: end, AppendTime: record.NoTimestamp`},
 	}},
 	{"importQuorum", "a read-only topic uses the quorum rule, whose epoch markers take offsets", []Edit{
-		{metadata, `template.Rule, template.ImportEpoch = RuleISR, 1`, `template.ImportEpoch = 1`},
+		{metadata, `template.Rule, template.ImportEpoch = RuleISR,`, `template.ImportEpoch =`},
 	}},
 	{"importRuleChange", "the commit rule of a read-only topic can be changed", []Edit{
 		{metadata, `t.Importing() && (setsRule || c.Rule != "")`, `setsRule && false`},
@@ -52,6 +58,12 @@ var Imports = []Mutant{
 	}},
 	{"importRecoversProducers", "recovery brings imported producer state back", []Edit{
 		{logstore, `s.applyBatch(&h, m, now, importedBelow)`, `s.applyBatch(&h, m, now, 0)`},
+	}},
+	{"importKeepsDeleted", "an imported transaction stays open after its batches were deleted", []Edit{
+		{logstore, `p.batches[len(p.batches)-1].lastOffset < start`, `false`},
+	}},
+	{"importContinued", "a local producer continues the imported transaction that had its id", []Edit{
+		{logstore, `s.forget(h.ProducerID)`, ``},
 	}},
 	{"importAbortsOnce", "only the first leader after promotion aborts imported transactions", []Edit{
 		{replica, `if rec.PromotionEpoch > 0 {`, `if rec.PromotionEpoch > 0 && rec.PromotionEpoch == rec.LeaderEpoch {`},

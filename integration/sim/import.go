@@ -7,6 +7,7 @@ import (
 
 	"cordwood/fsm/metadata"
 	"cordwood/fsm/partition"
+	"cordwood/logstore"
 	"cordwood/logstore/record"
 )
 
@@ -16,7 +17,7 @@ import (
 //   - M1: below the promotion epoch, every committed offset was imported and holds what the source has there.
 //   - M2: no import follows a local record in any log, and a leader accepts only the importer that its metadata names.
 //   - M3: a consumer gets no filler, and a read_committed one gets exactly the records whose commit marker was imported.
-//   - M4: imported producer state ends with its transaction, and no imported transaction outlives promotion.
+//   - M4: imported producer state ends with its transaction, and no imported transaction outlives promotion or its last batch.
 //   - M5: only the importer ends transactions or moves the log start offset of a read-only partition.
 
 // The actions of imports.
@@ -47,11 +48,12 @@ type importer struct {
 }
 
 func importProfile() Profile {
-	return Profile{Name: "import", Nodes: 3, Replicas: 3, Steps: 1000, imports: true,
-		Weights: with(map[Action]int{importBatches: 150, claimImport: 6, promoteImport: 4, importStart: 25, RaiseStart: 2, Produce: 50, Read: 30,
-			Rule: 5, Lag: 8, Election: 6, Unclean: 25, Fence: 8, Kill: 4, Power: 3, Stop: 1, Flush: 100}),
+	return Profile{Name: "import", Nodes: 4, Replicas: 3, Steps: 1200, imports: true,
+		Weights: with(map[Action]int{importBatches: 150, claimImport: 3, promoteImport: 2, importStart: 40, RaiseStart: 2, Produce: 50, Read: 30,
+			Rule: 5, Lag: 8, Election: 6, Unclean: 25, Fence: 8, Kill: 4, Power: 3, Stop: 1, Flush: 100, Move: 4, Cancel: 2,
+			Durability: 2}),
 		Expect: []string{"imported", "import at another offset", "importer fenced", "import after promotion", "read-only", "promoted",
-			"imported transaction aborted", "imported log start", "acked idempotent", "records given up", "rule finished"}}
+			"imported transaction aborted", "imported log start", "acked idempotent", "records given up", "rule finished", "move finished"}}
 }
 
 // drawSource builds a log with gaps, an idempotent producer and interleaved transactions, of which the last stays open.
@@ -192,18 +194,18 @@ func (w *World) sendImport(n *node, c *importer, batches int) *sent {
 	return s
 }
 
-// raiseImportedStart moves the log start offset to the start of a committed batch.
+// raiseImportedStart moves the log start offset to the start or the last offset of a committed batch.
 func (w *World) raiseImportedStart(n *node, c *importer) {
 	p := n.replica()
 	if n.leader() == nil {
 		return
 	}
 	h, _ := record.ParseHeader(pick(w.rng, w.imports.source...))
-	start, rec := p.Log().StartOffset(), p.Record()
-	if h.BaseOffset > p.Log().HighWatermark() {
+	start, rec, to := p.Log().StartOffset(), p.Record(), pick(w.rng, h.BaseOffset, h.LastOffset())
+	if to > p.Log().HighWatermark() {
 		return
 	}
-	if err := p.RaiseImportedStart(h.BaseOffset, c.epoch); err != nil {
+	if err := p.RaiseImportedStart(to, c.epoch); err != nil {
 		n.ioError("raise imported log start", err)
 	} else if p.Log().StartOffset() > start {
 		w.count(string(importStart))
@@ -240,14 +242,27 @@ func (w *World) checkImportState() {
 			if x.TxnStartOffset < 0 && !local {
 				w.fail("M4: node %d keeps the state of imported producer %d: %+v", n.id, x.ProducerID, x)
 			}
+			if x.TxnStartOffset >= 0 && !w.holdsImportedTxn(p.Log(), x.ProducerID) {
+				w.fail("M4: node %d has deleted all batches of producer %d, whose transaction stays open", n.id, x.ProducerID)
+			}
 		}
 		if p.Leader() != nil && !p.Record().Importing() && p.Log().HasOpenTxns() {
 			w.fail("M4: node %d leads a promoted partition with an open transaction", n.id)
 		}
-		if p.Record() != nil && p.Record().Importing() && len(n.m.OpenTxns()) > 0 {
-			w.fail("M5: node %d would ask its own coordinator about an imported transaction", n.id)
+		if p.Record() != nil && p.Record().Importing() && len(n.m.OpenTxns())+len(n.m.OldestTxns()) > 0 {
+			w.fail("M5: node %d would resolve an imported transaction, or report it as hanging", n.id)
 		}
 	}
+}
+
+// holdsImportedTxn reports whether a log has a transactional batch of an imported producer.
+func (w *World) holdsImportedTxn(log *logstore.Log, producer int64) bool {
+	return slices.ContainsFunc(w.imports.source, func(batch []byte) bool {
+		h, _ := record.ParseHeader(batch)
+		last := h.LastOffset()
+		return h.ProducerID == producer && h.IsTransactional() && last >= log.StartOffset() && last < log.EndOffset() &&
+			w.imports.written[epochOffset{log.EpochAt(last), last}]
+	})
 }
 
 // wroteLocally reports whether a log that has reached an epoch can hold local records.

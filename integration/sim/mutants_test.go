@@ -31,7 +31,7 @@ var inStructure = map[string]string{
 }
 
 // atLeast is how many mutants have to be found in all, and how many by random schedules; see countsAsRandom.
-const atLeast, atLeastRandom = 150, 42
+const atLeast, atLeastRandom = 154, 42
 
 // countsAsRandom reports whether a mutant counts towards atLeastRandom.
 func countsAsRandom(name string) bool {

@@ -69,6 +69,7 @@ func TestS122PausedImporterIsFenced(t *testing.T) {
 		require.ErrorIs(t, importError(w, A, paused), metadata.ErrImportFenced)
 		require.ErrorIs(t, w.node(A).replica().RaiseImportedStart(1, paused.epoch), metadata.ErrImportFenced)
 		require.ErrorIs(t, w.commit(w.promotion(paused)), metadata.ErrImportFenced)
+		require.ErrorIs(t, w.alter(metadata.TopicConfigChange{MinISR: 1, ImportEpoch: paused.epoch}), metadata.ErrImportFenced)
 
 		require.NoError(t, w.commit(w.promotion(successor)))
 		w.learn()
@@ -183,6 +184,41 @@ func TestS128TruncatedFillerKeepsEarlierRecords(t *testing.T) {
 		w.round(A)
 		require.Equal(t, kept, w.end(A))
 		require.Equal(t, names, w.names(A))
+	})
+}
+
+// The leader forgets a deleted transaction, so it writes no abort marker. A follower that missed the deletion gets the batch of a local
+// producer with the same id before it raises its own log start offset.
+func TestS129DeletedTransactionEndsOnEveryReplica(t *testing.T) {
+	importing(t, func(t *testing.T, w *World, c *importer) {
+		imported(t, w, c, len(w.imports.source))
+		w.sync(B, C)
+		require.NoError(t, w.node(A).replica().RaiseImportedStart(c.end, c.epoch))
+		require.False(t, w.log(A).HasOpenTxns())
+		require.True(t, w.log(B).HasOpenTxns())
+
+		require.NoError(t, w.commit(w.promotion(c)))
+		w.learn()
+		local := w.putAgain(A)
+		w.sync(B, C)
+		require.True(t, local.acked(), "%v", local.result.Err)
+		require.False(t, w.log(B).HasOpenTxns())
+	})
+}
+
+func TestS130ImporterOfADeletedTopicIsFenced(t *testing.T) {
+	importing(t, func(t *testing.T, w *World, paused *importer) {
+		first, second := record.TopicID{1}, record.TopicID{2}
+		create := func(id record.TopicID) {
+			require.NoError(t, w.commit(&metadata.CreateTopics{Topics: []metadata.NewTopic{
+				{ID: id, Name: "other", Assignment: [][]int32{{A}}, Import: &metadata.Import{Owner: "sim"}},
+			}}))
+		}
+		create(first)
+		require.NoError(t, w.commit(&metadata.DeleteTopics{Topics: []record.TopicID{first}}))
+		create(second)
+		require.ErrorIs(t, w.image().TopicByID(second).Partitions[0].CheckWriter(paused.epoch), metadata.ErrImportFenced)
+		require.NoError(t, w.commit(&metadata.DeleteTopics{Topics: []record.TopicID{second}}))
 	})
 }
 
