@@ -18,7 +18,9 @@ import (
 )
 
 // GroupChecks are the names of all checks of a group, in the order of the columns.
-var GroupChecks = []string{"joined", "none skipped", "no needless repeats", "committed", "restarted", "compacted topic", "epoch markers"}
+var GroupChecks = []string{
+	"joined", "none skipped", "no needless repeats", "committed", "restarted", "compacted topic", "epoch markers", "imported topic",
+}
 
 // GroupRow is the result of one client, or of several in one group.
 type GroupRow struct {
@@ -58,7 +60,7 @@ type groupRound struct {
 func (opt options) groups(ctx context.Context, seeds []string, cluster *harness.Cluster) (rows []GroupRow) {
 	all := opt.groupClients()
 	alone := slices.DeleteFunc(slices.Clone(all), func(c GroupClient) bool { return !opt.wanted(c.Name + ", " + c.Assignor) })
-	var compacted, marked []*sparseTopic
+	var compacted, marked, imported []*sparseTopic
 	if cluster != nil {
 		client, err := kgo.NewClient(kgo.SeedBrokers(seeds...), kgo.ProducerBatchCompression(kgo.NoCompression()),
 			kgo.ProducerBatchMaxBytes(16<<10)) // many batches fill many segments
@@ -75,6 +77,10 @@ func (opt options) groups(ctx context.Context, seeds []string, cluster *harness.
 				return []GroupRow{GroupRow{Name: "compacted topics", Absent: err}.printFindings()}
 			}
 			compacted = append(compacted, t)
+			if t, err = newImported(ctx, client, fmt.Sprint("imported.", i)); err != nil {
+				return []GroupRow{GroupRow{Name: "imported topics", Absent: err}.printFindings()}
+			}
+			imported = append(imported, t)
 		}
 	}
 	for i, c := range alone {
@@ -93,6 +99,7 @@ func (opt options) groups(ctx context.Context, seeds []string, cluster *harness.
 			}
 			row.Findings.note("compacted topic", opt.readSparse(ctx, c, compacted, i, cluster))
 			row.Findings.note("epoch markers", opt.readSparse(ctx, c, marked, i, cluster))
+			row.Findings.note("imported topic", opt.readSparse(ctx, c, imported, i, cluster))
 		}
 		rows = append(rows, row.printFindings())
 	}
@@ -137,6 +144,7 @@ func (opt options) together(ctx context.Context, rows []GroupRow, row GroupRow, 
 		row.Findings = opt.group(ctx, row, clients, rolling, seeds)
 		row.Findings.note("compacted topic", errUntested)
 		row.Findings.note("epoch markers", errUntested)
+		row.Findings.note("imported topic", errUntested)
 	}
 	return append(rows, row.printFindings())
 }

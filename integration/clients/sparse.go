@@ -16,8 +16,8 @@ import (
 	"cordwood/integration/harness"
 )
 
-// sparseTopic is a topic of one partition with offsets that hold no record, also at its end: see compacted.go and markers.go. Each
-// client reads its own, because the check appends to it.
+// sparseTopic is a topic of one partition with offsets that hold no record, also at its end: see compacted.go, markers.go and
+// imported.go. Each client reads its own, because the check appends to it.
 type sparseTopic struct {
 	topic     string
 	compacted bool

@@ -5,6 +5,7 @@ package loops
 import (
 	"math"
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -17,6 +18,7 @@ import (
 
 	"cordwood/fsm/metadata"
 	"cordwood/fsm/partition"
+	"cordwood/integration/harness"
 	"cordwood/logstore/record"
 	"cordwood/transport/dialect"
 )
@@ -61,8 +63,10 @@ func (i *rawImporter) change(epoch int32, promote bool) error {
 
 // alter sets retention.ms of the topic t, or of a broker with that name.
 func (i *rawImporter) alter(epoch int32, kind kmsg.ConfigResourceType, value string) error {
-	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{ResourceType: kind, ResourceName: "t",
-		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms", Value: &value}}}}}
+	req := &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: kind, ResourceName: "t",
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: "retention.ms", Value: &value}},
+	}}}
 	dialect.SetImportWriter(&req.UnknownTags, partition.Import{Epoch: epoch})
 	resp, err := req.RequestWith(i.t.Context(), i.node)
 	require.NoError(i.t, err)
@@ -75,6 +79,7 @@ func TestImportRequests(t *testing.T) {
 	seeds, ctx := c.Bootstrap(), t.Context()
 	k := kafkaClient(t, seeds)
 	admin, i := kadm.NewClient(k), &rawImporter{t: t, node: k.SeedBrokers()[0]}
+	cli(t, seeds, 0, "cluster config message.max.bytes=60 log.message.timestamp.before.max.ms=1000")
 	require.NoError(t, i.create())
 	fails := func(want error) func(int64, error) {
 		return func(_ int64, err error) {
@@ -83,10 +88,10 @@ func TestImportRequests(t *testing.T) {
 		}
 	}
 
-	// The log has a gap of more than 2^31 offsets, and ends in an open transaction.
+	// The log has a gap of more than 2^31 offsets, and ends in an open transaction. Its batches are too large and too old for Produce.
 	const far = math.MaxInt32 + 10
 	one := func(offset int64, value string) []byte {
-		return record.NewBatch(offset, record.NewRecord{Value: []byte(value), Timestamp: math.MaxInt32 << 10})
+		return record.NewBatch(offset, record.NewRecord{Value: []byte(value), Timestamp: 1})
 	}
 	open := one(far+1, "open")
 	h, err := record.ParseHeader(open)
@@ -109,6 +114,8 @@ func TestImportRequests(t *testing.T) {
 	require.NoError(t, i.alter(2, kmsg.ConfigResourceTypeTopic, "-1"))
 	require.ErrorIs(t, i.alter(1, kmsg.ConfigResourceTypeTopic, "-1"), kerr.ProducerFenced, "even if it changes nothing")
 	require.ErrorIs(t, i.alter(2, kmsg.ConfigResourceTypeBroker, "-1"), kerr.InvalidRequest)
+
+	cli(t, seeds, 0, "cluster config --unset message.max.bytes")
 
 	// Clients can read, but change nothing.
 	require.ErrorIs(t, k.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr(), kerr.PolicyViolation)
@@ -143,9 +150,34 @@ func TestImportRequests(t *testing.T) {
 	fails(kerr.ProducerFenced)(i.append(2, far+3, one(far+3, "late")))
 	require.ErrorIs(t, i.alter(2, kmsg.ConfigResourceTypeTopic, "1"), kerr.ProducerFenced)
 	require.Equal(t, "first\nlast\n", cli(t, seeds, 0, "consume t -q -e --isolation-level read_committed"))
+	cli(t, seeds, 0, "log check %s", c.Node(1).DataDir())
 
 	dir := t.TempDir()
 	cli(t, seeds, 0, "backup create %s", dir)
 	cli(t, seeds, 0, "backup restore %s --rename t=copy", dir)
 	require.Equal(t, content(t, seeds, "t"), content(t, seeds, "copy"))
+}
+
+// An epoch marker would take an offset of the source.
+func TestImportDefersTheDefaultCommitRule(t *testing.T) {
+	t.Parallel()
+	seeds, ctx := start(t, 1, harness.Options{}).Bootstrap(), t.Context()
+	k := kafkaClient(t, seeds)
+	admin, i := kadm.NewClient(k), &rawImporter{t: t, node: k.SeedBrokers()[0]}
+	cli(t, seeds, 0, "cluster config commit.rule=quorum")
+	require.NoError(t, i.create())
+	rule := func() string {
+		configs, err := admin.DescribeTopicConfigs(ctx, "t")
+		require.NoError(t, err)
+		at := slices.IndexFunc(configs[0].Configs, func(c kadm.Config) bool { return c.Key == metadata.SettingCommitRule })
+		return configs[0].Configs[at].MaybeValue()
+	}
+	require.Equal(t, "isr", rule())
+	_, err := i.append(1, 0, record.NewBatch(0, record.NewRecord{Value: []byte("imported")}))
+	require.NoError(t, err)
+
+	require.NoError(t, i.change(1, true))
+	require.Equal(t, "quorum", rule())
+	require.NoError(t, k.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("local")}).FirstErr())
+	require.ElementsMatch(t, []string{"imported", "local"}, strings.Fields(cli(t, seeds, 0, "consume t -q -e")))
 }
