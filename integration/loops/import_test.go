@@ -173,7 +173,7 @@ func TestImportDefersTheDefaultCommitRule(t *testing.T) {
 		return configs[0].Configs[at].MaybeValue()
 	}
 	require.Equal(t, "isr", rule())
-	_, err := i.append(1, 0, record.NewBatch(0, record.NewRecord{Value: []byte("imported")}))
+	_, err := i.append(1, 0, record.NewBatch(0, record.NewRecord{Value: []byte("imported"), Timestamp: time.Now().UnixMilli()}))
 	require.NoError(t, err)
 
 	require.NoError(t, i.change(1, true))
