@@ -109,6 +109,7 @@ var only = map[string][]string{
 	"github.com/hashicorp/raft-boltdb/v2": {"cluster/controller"},
 	"github.com/hashicorp/memberlist":     {"cluster/membership"},
 	"github.com/spf13/viper":              {"configs"},
+	"github.com/minio/crc64nvme":          {"cmd/cordwood/internal/backup"},
 	"github.com/minio/minio-go/v7":        {"cmd/cordwood/internal/store"},
 }
 

@@ -244,7 +244,7 @@ func TestInterruptedRestoreResumes(t *testing.T) {
 	require.Contains(t, cli(t, seeds, 5, restore+" -c retention.ms=-1", dir), "belongs to an unfinished restore of big")
 
 	// A corrupt object stops the restore, and the topic stays read-only.
-	objects, err := filepath.Glob(dir + "/*/data/*/0-1-0")
+	objects, err := filepath.Glob(dir + "/*/data/*/1")
 	require.NoError(t, err)
 	intact, err := os.ReadFile(objects[0])
 	require.NoError(t, err)

@@ -1,16 +1,15 @@
 package backup
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"slices"
 	"strconv"
 	"sync"
 	"time"
-
-	"golang.org/x/sync/errgroup"
-	"golang.org/x/sync/semaphore"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
 	"cordwood/fsm/metadata"
@@ -33,7 +32,8 @@ type creation struct {
 
 	base    map[string]*topic // of the previous backup, by name
 	stored  inventory         // of its directory
-	uploads uploader
+	objects map[string]object // its objects, and the new ones once they are written
+	uploads *uploader
 
 	mu       sync.Mutex // while partitions are copied; also guards m.Omitted
 	warnings []string
@@ -69,17 +69,20 @@ func (c *creation) copyRecords(ctx context.Context) error {
 		}
 	}
 	c.Meter.Begin("copying", total)
-	group, untilError := errgroup.WithContext(ctx)
-	c.uploads = uploader{ctx, c.Store, group, semaphore.NewWeighted(int64(c.Parallel) * objectBytes)}
-	group.Go(func() error {
-		return logcopy.Each(untilError, c.Parallel, copies, func(ctx context.Context, p *partitionCopy) error { return p.runUnlessGone(ctx) })
-	})
-	if err := group.Wait(); err != nil {
+	var untilError context.Context
+	c.uploads, untilError = newUploader(ctx, c.Store, c.m.dataDir(), c.Parallel)
+	err := logcopy.Each(untilError, c.Parallel, copies, func(ctx context.Context, p *partitionCopy) error { return p.runUnlessGone(ctx) })
+	if err == nil {
+		c.uploads.flush()
+	}
+	written, uploadErr := c.uploads.wait()
+	if err = cmp.Or(uploadErr, err); err != nil { // a failed upload cancels the copies
 		return err
 	}
+	maps.Copy(c.objects, written)
 	for _, p := range copies {
-		for _, o := range p.added {
-			p.Objects = append(p.Objects, *o)
+		for _, r := range p.added {
+			p.Ranges = append(p.Ranges, *r)
 		}
 	}
 	return nil
@@ -97,9 +100,9 @@ func (c *creation) reusable(t *topic, n int, start int64) partition {
 	if p.Start > start || p.End <= start || p.Epoch == record.NoEpoch {
 		return nothing
 	}
-	p.Start, p.Objects = start, slices.DeleteFunc(slices.Clone(p.Objects), func(o object) bool { return o.End <= start })
-	if i := slices.IndexFunc(p.Objects, func(o object) bool { return c.stored[o.Key] != o.Size }); i >= 0 {
-		c.warn("%s/%d is copied again: object %s of the previous backup is missing or truncated", t.Name, n, p.Objects[i].Key)
+	p.Start, p.Ranges = start, slices.DeleteFunc(slices.Clone(p.Ranges), func(r offsetRange) bool { return r.End <= start })
+	if i := slices.IndexFunc(p.Ranges, func(r offsetRange) bool { return c.stored[r.Key] != c.objects[r.Key].Size }); i >= 0 {
+		c.warn("%s/%d is copied again: object %s of the previous backup is missing or truncated", t.Name, n, p.Ranges[i].Key)
 		return nothing
 	}
 	return p
@@ -112,10 +115,10 @@ type partitionCopy struct {
 	topicIndex, number int
 	target             int64 // it ends at or above this offset
 
-	added   []*object // they follow Objects, and belong to the uploader until it has ended
-	open    *object   // being filled
-	batches [][]byte  // of open; they stay in the memory of their fetch responses
-	memory  int       // of those responses
+	added   []*offsetRange // they follow Ranges, and belong to the uploader until it has ended
+	open    *offsetRange   // being filled
+	batches [][]byte       // of open; they stay in the memory of their fetch responses
+	memory  int            // of those responses
 }
 
 func (p *partitionCopy) name() logcopy.Partition { return p.topics[p.topicIndex].Partition(p.number) }
@@ -169,20 +172,19 @@ func (p *partitionCopy) run(ctx context.Context) error {
 		if err := p.followCompaction(ctx, chunk, firstRead); err != nil {
 			return err
 		}
-		if err := p.add(ctx, chunk); err != nil {
-			return err
-		}
+		p.add(chunk)
 		if err := p.Meter.Add(ctx, progress, len(chunk.Batches)); err != nil {
 			return err
 		}
 	}
 	p.End, p.Epoch = cursor.Offset, cursor.Epoch
-	return p.flush(ctx, p.End)
+	p.flush(p.End)
+	return nil
 }
 
 // restart drops what has been copied, so that the partition begins at start and has no hole.
 func (p *partitionCopy) restart(start int64) *logcopy.Cursor {
-	p.Start, p.Objects, p.added = start, nil, nil
+	p.Start, p.Ranges, p.added = start, nil, nil
 	p.begin(start)
 	return p.source.Cursor(p.name(), logcopy.Position{Offset: start, Epoch: record.NoEpoch})
 }
@@ -208,16 +210,14 @@ func (p *partitionCopy) followCompaction(ctx context.Context, chunk logcopy.Chun
 	return err
 }
 
-// begin opens an empty object.
+// begin opens an empty range.
 func (p *partitionCopy) begin(from int64) {
-	p.open, p.batches, p.memory = &object{From: from, Oldest: record.NoTimestamp}, nil, 0
+	p.open, p.batches, p.memory = &offsetRange{From: from, Oldest: record.NoTimestamp}, nil, 0
 }
 
-func (p *partitionCopy) add(ctx context.Context, chunk logcopy.Chunk) error {
+func (p *partitionCopy) add(chunk logcopy.Chunk) {
 	if p.memory+cap(chunk.Batches) > objectBytes {
-		if err := p.flush(ctx, chunk.From); err != nil {
-			return err
-		}
+		p.flush(chunk.From)
 	}
 	for h := range chunk.All() {
 		if !h.IsControl() && h.MaxTimestamp >= 0 && (p.open.Oldest < 0 || h.MaxTimestamp < p.open.Oldest) {
@@ -225,18 +225,14 @@ func (p *partitionCopy) add(ctx context.Context, chunk logcopy.Chunk) error {
 		}
 	}
 	p.batches, p.memory = append(p.batches, chunk.Batches), p.memory+cap(chunk.Batches)
-	return nil
 }
 
-// flush closes the open object at an offset and starts its upload.
-func (p *partitionCopy) flush(ctx context.Context, end int64) error {
+// flush closes the open range at an offset, and passes it to the uploader.
+func (p *partitionCopy) flush(end int64) {
 	if p.batches == nil {
-		return nil
+		return
 	}
-	o := p.open
-	o.End, o.Key = end, fmt.Sprintf("%s/%d-%d-%d", p.m.dataDir(), p.topicIndex, p.number, o.From)
-	p.added = append(p.added, o)
-	err := p.uploads.start(ctx, objectRef{o, &p.m.Topics[p.topicIndex], p.number}, p.batches, p.memory)
+	p.open.End, p.added = end, append(p.added, p.open)
+	p.uploads.add(rangeRef{p.open, &p.m.Topics[p.topicIndex], p.number}, p.batches, p.memory)
 	p.begin(end)
-	return err
 }

@@ -71,7 +71,7 @@ func (j *Job) Create(ctx context.Context, source *logcopy.Conn, opt CreateOption
 func (j *Job) plan(ctx context.Context, source *logcopy.Conn, opt CreateOptions) (*creation, error) {
 	for attempt := 1; ; attempt++ {
 		started := time.Now().UTC()
-		c := &creation{Job: j, source: source, opt: opt, gone: map[string]bool{},
+		c := &creation{Job: j, source: source, opt: opt, objects: map[string]object{}, gone: map[string]bool{},
 			m: &manifest{Format: format, ID: newID(started), Started: started, Selection: opt.Topics.String()}}
 		c.m.Full = c.m.ID
 		j.Meter.Begin("reading the cluster's metadata", 0)
@@ -163,6 +163,7 @@ func (c *creation) findBase(ctx context.Context, catalog *Catalog) error {
 	for i := range base.Topics {
 		c.base[base.Topics[i].Name] = &base.Topics[i]
 	}
+	maps.Copy(c.objects, base.Objects)
 	c.stored, err = takeInventory(ctx, c.Store, base.Full)
 	return err
 }
@@ -196,6 +197,10 @@ func (c *creation) publish(ctx context.Context) error {
 	c.Meter.Begin("writing the manifest", 0)
 	key := manifestKey(c.m.Full, c.m.ID)
 	slices.Sort(c.m.Omitted)
+	c.m.Objects = map[string]object{}
+	for r := range ranges(c.m.Topics) {
+		c.m.Objects[r.Key] = c.objects[r.Key]
+	}
 	c.m.Finished = time.Now().UTC()
 	data, err := c.m.encode()
 	if err = cmp.Or(err, c.m.check(key), c.confirm(ctx)); err != nil {
@@ -222,7 +227,7 @@ func (c *creation) confirm(ctx context.Context) error {
 	if _, ok := stored[manifestKey(c.m.Full, c.m.Full)]; !ok && c.m.ID != c.m.Full {
 		return fmt.Errorf("full backup %s %w", c.m.Full, errPruned)
 	}
-	return stored.check(c.m.Topics)
+	return stored.check(c.m)
 }
 
 // discard removes what a failed backup has written, the manifest first. It returns cause.

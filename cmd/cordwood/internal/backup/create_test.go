@@ -63,7 +63,7 @@ func TestPartitionIsCopiedAgainIfItsObjectsAreUnusable(t *testing.T) {
 			})
 		},
 		"object missing": func(w *world, full *Created) {
-			require.NoError(t, os.Remove(w.path(w.manifest(full).Topics[0].Partitions[0].Objects[0].Key)))
+			require.NoError(t, os.Remove(w.path(w.manifest(full).Topics[0].Partitions[0].Ranges[0].Key)))
 		},
 		"topic re-created": func(w *world, full *Created) {
 			require.NoError(t, w.cluster.DeleteTopic("t"))
@@ -249,10 +249,10 @@ func TestIncrementalBackupRacesWithPrune(t *testing.T) {
 func TestFullDiskLeavesNothingBehind(t *testing.T) {
 	w := newWorld(t)
 	require.NoError(t, w.cluster.CreateTopic("u", 1, nil))
-	w.produce("t", "a")
+	w.produce("t", slices.Repeat([]string{large("a")}, 10)...) // more than one object
 	w.produce("u", "b")
 	w.Store = hooked{w.disk, func(key string) error {
-		if strings.HasSuffix(key, "/1-0-0") {
+		if strings.HasSuffix(key, "/1") {
 			return syscall.ENOSPC
 		}
 		return nil
@@ -295,7 +295,7 @@ func TestPruneCountsEachSeriesAndChecksWhatItKeeps(t *testing.T) {
 	require.Equal(t, []string{old.ID, oldIncrement.ID}, r.Deleted)
 	require.Equal(t, all, w.listed())
 
-	name := w.path(slices.Collect(objects(w.manifest(newest).Topics))[0].Key)
+	name := w.path(slices.Collect(ranges(w.manifest(newest).Topics))[0].Key)
 	require.NoError(t, os.Rename(name, name+".away"))
 	_, err = w.Prune(t.Context(), PruneOptions{KeepFull: 1})
 	require.ErrorIs(t, err, ErrDamaged)
@@ -387,7 +387,7 @@ func TestPruneRemovesWhatAKilledIncrementalBackupHasLeft(t *testing.T) {
 	w.create(false) // it uses the objects of a backup whose manifest is gone
 	require.NoError(t, w.disk.Delete(t.Context(), manifestKey(full.ID, lost.ID)))
 	left := full.ID + "/data/" + newID(time.Now())
-	require.NoError(t, w.disk.Put(t.Context(), left+"/0-0-2", []byte("left")))
+	require.NoError(t, w.disk.Put(t.Context(), left+"/0", []byte("left")))
 
 	r, err := w.Prune(t.Context(), PruneOptions{KeepFull: 1, IncompleteAfter: time.Hour})
 	require.NoError(t, err)
@@ -403,7 +403,7 @@ func TestLostManifestOfAFullBackupIsReported(t *testing.T) {
 	w := newWorld(t)
 	old := w.create(true)
 	const newer = "29990101T000000Z-aaaaaaaa"
-	require.NoError(t, w.disk.Put(t.Context(), newer+"/data/"+newer+"/0-0-0", nil))
+	require.NoError(t, w.disk.Put(t.Context(), newer+"/data/"+newer+"/0", nil))
 	v, err := w.Verify(t.Context(), "")
 	require.NoError(t, err)
 	require.Equal(t, []string{newer}, v.Incomplete)

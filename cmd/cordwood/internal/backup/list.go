@@ -37,9 +37,9 @@ func (m *manifest) summary() Summary {
 	b := Summary{ID: m.ID, Full: m.Full, Started: m.Started, Finished: m.Finished, ClusterID: m.ClusterID, Selection: m.Selection,
 		Topics: len(m.Topics), Omitted: append([]string{}, m.Omitted...)}
 	own := m.dataDir()
-	for o := range objects(m.Topics) {
-		if b.Bytes += o.Size; strings.HasPrefix(o.Key, own) {
-			b.NewBytes += o.Size
+	for r := range ranges(m.Topics) {
+		if b.Bytes += r.Size; strings.HasPrefix(r.Key, own) {
+			b.NewBytes += r.Size
 		}
 	}
 	return b
@@ -57,7 +57,7 @@ func List(ctx context.Context, s store.Store) (*Catalog, error) {
 	return list(ctx, s, func(string) bool { return true })
 }
 
-// listNewest reads the full and the newest backup of each directory, and the one with an id. Every manifest lists all its objects, so
+// listNewest reads the full and the newest backup of each directory, and the one with an id. Every manifest lists all its ranges, so
 // reading them all would take time that is quadratic in the number of incremental backups.
 func listNewest(ctx context.Context, s store.Store, id string) (*Catalog, error) {
 	return list(ctx, s, func(other string) bool { return other == id })

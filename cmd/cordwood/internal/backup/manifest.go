@@ -53,6 +53,8 @@ type manifest struct {
 	ClusterID string    `json:"clusterId"`
 	Selection string    `json:"selection"` // pattern of the topics; empty: all
 
+	Objects map[string]object `json:"objects"` // by key: those that hold a range of Topics
+
 	Topics  []topic       `json:"topics"`
 	Offsets []groupOffset `json:"groupOffsets"`
 	ACLs    []access.Rule `json:"acls"`
@@ -70,21 +72,29 @@ type topic struct {
 	Partitions  []partition       `json:"partitions"`
 }
 
-// partition holds the offsets [Start, End). Its objects are contiguous and end at End. The first may begin below Start.
+// partition holds the offsets [Start, End). Its ranges are contiguous and end at End. The first may begin below Start.
 type partition struct {
-	Start   int64    `json:"start"`
-	End     int64    `json:"end"`
-	Epoch   int32    `json:"leaderEpoch"` // of the batch before End; -1 unknown
-	Objects []object `json:"objects"`
+	Start  int64         `json:"start"`
+	End    int64         `json:"end"`
+	Epoch  int32         `json:"leaderEpoch"` // of the batch before End; -1 unknown
+	Ranges []offsetRange `json:"ranges"`
 }
 
+// offsetRange locates the offsets [From, End) of a partition in an object.
+type offsetRange struct {
+	From     int64  `json:"from"`
+	End      int64  `json:"end"`
+	Key      string `json:"object"`
+	Position int64  `json:"position"`
+	Size     int64  `json:"size"`
+	CRC      string `json:"crc64"`
+	Oldest   int64  `json:"oldestTimestamp"` // lowest max timestamp of its batches; -1 if none has one
+}
+
+// object is a sequence of ranges. It has a checksum of its own, because a backup need not list all of them.
 type object struct {
-	Key    string `json:"key"`
-	From   int64  `json:"from"`
-	End    int64  `json:"end"`
-	Size   int64  `json:"size"`
-	SHA256 string `json:"sha256"`
-	Oldest int64  `json:"oldestTimestamp"` // lowest max timestamp of its batches; -1 if none has one
+	Size int64  `json:"size"`
+	CRC  string `json:"crc64"`
 }
 
 type groupOffset struct {
@@ -104,7 +114,7 @@ const idPattern = `\d{8}T\d{6}Z-[0-9a-z]{8}`
 
 var (
 	validID        = regexp.MustCompile(`^` + idPattern + `$`)
-	validObjectKey = regexp.MustCompile(`^(` + idPattern + `)/data/` + idPattern + `/\d+-\d+-\d+$`)
+	validObjectKey = regexp.MustCompile(`^(` + idPattern + `)/data/` + idPattern + `/\d+$`)
 )
 
 func newID(now time.Time) string {
@@ -116,20 +126,20 @@ func manifestKey(full, id string) string { return full + "/manifests/" + id }
 // dataDir holds the objects that m has written.
 func (m *manifest) dataDir() string { return m.Full + "/data/" + m.ID }
 
-// objectRef is an object with its place in the backup.
-type objectRef struct {
-	*object
+// rangeRef is a range with its place in the backup.
+type rangeRef struct {
+	*offsetRange
 	topic     *topic
 	partition int
 }
 
-// objects yields all objects of the given topics.
-func objects(topics []topic) iter.Seq[objectRef] {
-	return func(yield func(objectRef) bool) {
+// ranges yields all ranges of the given topics.
+func ranges(topics []topic) iter.Seq[rangeRef] {
+	return func(yield func(rangeRef) bool) {
 		for i := range topics {
 			for n, p := range topics[i].Partitions {
-				for j := range p.Objects {
-					if !yield(objectRef{&p.Objects[j], &topics[i], n}) {
+				for j := range p.Ranges {
+					if !yield(rangeRef{&p.Ranges[j], &topics[i], n}) {
 						return
 					}
 				}
@@ -177,6 +187,14 @@ func (m *manifest) check(key string) error {
 	if m.Format < 1 || !validID.MatchString(m.ID) || !validID.MatchString(m.Full) || manifestKey(m.Full, m.ID) != key {
 		return errors.New("it has no format, or is that of another backup")
 	}
+	for key, o := range m.Objects {
+		if match := validObjectKey.FindStringSubmatch(key); match == nil || match[1] != m.Full {
+			return fmt.Errorf("object %q is outside the backup", key)
+		}
+		if o.Size < 0 || o.Size > maxObjectBytes {
+			return fmt.Errorf("object %s has an invalid size", key)
+		}
+	}
 	partitions := map[string]int{}
 	for _, t := range m.Topics {
 		if metadata.CheckTopicName(t.Name) != nil || partitions[t.Name] > 0 || len(t.Partitions) == 0 {
@@ -184,7 +202,7 @@ func (m *manifest) check(key string) error {
 		}
 		partitions[t.Name] = len(t.Partitions)
 		for n, p := range t.Partitions {
-			if err := p.check(m.Full); err != nil {
+			if err := p.check(m.Objects); err != nil {
 				return fmt.Errorf("%s/%d: %w", t.Name, n, err)
 			}
 		}
@@ -197,22 +215,22 @@ func (m *manifest) check(key string) error {
 	return nil
 }
 
-func (p *partition) check(dir string) error {
+func (p *partition) check(objects map[string]object) error {
 	if p.Start < 0 || p.End < p.Start || p.End > maxOffset {
 		return fmt.Errorf("offsets %d to %d are not within 0 to %d", p.Start, p.End, int64(maxOffset))
 	}
 	end := p.Start
-	for i, o := range p.Objects {
-		if match := validObjectKey.FindStringSubmatch(o.Key); match == nil || match[1] != dir {
-			return fmt.Errorf("object %q is outside the backup", o.Key)
+	for i, r := range p.Ranges {
+		if r.From > end || i > 0 && r.From < end || r.End <= end {
+			return fmt.Errorf("its ranges do not continue at offset %d", end)
 		}
-		if o.From > end || i > 0 && o.From < end || o.End <= end || o.Size < 0 || o.Size > maxObjectBytes {
-			return fmt.Errorf("object %s has an invalid size, or does not continue at offset %d", o.Key, end)
+		if r.Position < 0 || r.Size <= 0 || r.Size > objects[r.Key].Size-r.Position { // an unlisted object has no bytes
+			return fmt.Errorf("the range at offset %d is outside object %q", r.From, r.Key)
 		}
-		end = o.End
+		end = r.End
 	}
 	if end != p.End {
-		return fmt.Errorf("its objects end at offset %d instead of %d", end, p.End)
+		return fmt.Errorf("its ranges end at offset %d instead of %d", end, p.End)
 	}
 	return nil
 }

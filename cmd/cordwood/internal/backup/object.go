@@ -3,83 +3,88 @@ package backup
 import (
 	"bytes"
 	"context"
-	"crypto/sha256"
 	"encoding/binary"
-	"encoding/hex"
 	"errors"
 	"fmt"
 	"hash/crc32"
 	"io/fs"
+
+	"github.com/minio/crc64nvme"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
 	"cordwood/cmd/cordwood/internal/store"
 	"cordwood/logstore/record"
 )
 
-const objectMagic = "cordwood"
+const footerMagic = "cordwood"
 
-// footer follows an object's batches. It identifies an object whose manifest is lost.
-func (o objectRef) footer() []byte {
+// footer follows size bytes of batches. If the manifests are lost, the footers identify an object's ranges, from the last to the first.
+func (r rangeRef) footer(size int) []byte {
 	b := fmt.Appendf(nil, `{"format":%d,"topic":%q,"topicId":"%s","partition":%d,"from":%d,"end":%d}`,
-		format, o.topic.Name, o.topic.ID, o.partition, o.From, o.End)
-	sum := crc32.Checksum(b, record.Castagnoli)
-	b = binary.BigEndian.AppendUint32(b, uint32(len(b)))
-	return append(binary.BigEndian.AppendUint32(b, sum), objectMagic...)
+		format, r.topic.Name, r.topic.ID, r.partition, r.From, r.End)
+	b = binary.BigEndian.AppendUint32(binary.BigEndian.AppendUint32(b, uint32(len(b))), uint32(size))
+	return append(binary.BigEndian.AppendUint32(b, crc32.Checksum(b, record.Castagnoli)), footerMagic...)
 }
 
-// seal returns an object's batches followed by its footer, and records its size and checksum.
-func (o objectRef) seal(batches [][]byte) [][]byte {
-	parts, sum := append(batches, o.footer()), sha256.New()
-	o.Size = 0
-	for _, part := range parts {
-		_, _ = sum.Write(part) // a hash never fails
-		o.Size += int64(len(part))
+// seal returns a range's batches followed by its footer, and records its size and checksum.
+func (r rangeRef) seal(batches [][]byte) [][]byte {
+	size := 0
+	for _, b := range batches {
+		size += len(b)
 	}
-	o.SHA256 = hex.EncodeToString(sum.Sum(nil))
+	footer := r.footer(size)
+	parts := append(batches, footer)
+	r.Size, r.CRC = int64(size+len(footer)), checksum(parts...)
 	return parts
 }
 
-func checksum(data []byte) string { return fmt.Sprintf("%x", sha256.Sum256(data)) }
+// checksum returns the CRC-64/NVME of the concatenation of parts. Unlike the CRCs of batches, it covers their offsets. SHA-256 would cost
+// about as much as the rest of a backup, and prove no more while manifests are unsigned.
+func checksum(parts ...[]byte) string {
+	var sum uint64
+	for _, part := range parts {
+		sum = crc64nvme.Update(sum, part)
+	}
+	return fmt.Sprintf("%016x", sum)
+}
 
-func (o objectRef) damaged(format string, args ...any) error {
-	return fmt.Errorf("%w: object %s (%s/%d, offsets %d to %d) %s", ErrDamaged, o.Key, o.topic.Name, o.partition, o.From, o.End-1,
+func (r rangeRef) damaged(format string, args ...any) error {
+	return fmt.Errorf("%w: object %s (%s/%d, offsets %d to %d) %s", ErrDamaged, r.Key, r.topic.Name, r.partition, r.From, r.End-1,
 		fmt.Sprintf(format, args...))
 }
 
-// read returns the content of an object. The error is ErrDamaged unless the store has failed.
-func (o objectRef) read(ctx context.Context, s store.Store) (logcopy.Chunk, error) {
-	data, err := s.Get(ctx, o.Key, o.Size)
-	switch {
-	case errors.Is(err, fs.ErrNotExist):
-		return logcopy.Chunk{}, o.damaged("is missing")
-	case errors.Is(err, store.ErrTooLarge):
-		return logcopy.Chunk{}, o.damaged("has more than %d bytes", o.Size)
-	case err != nil:
+// read returns the content of a range. The error is ErrDamaged unless the store has failed.
+func (r rangeRef) read(ctx context.Context, s store.Store) (logcopy.Chunk, error) {
+	data, err := s.GetRange(ctx, r.Key, r.Position, r.Size)
+	if errors.Is(err, fs.ErrNotExist) {
+		err = r.damaged("is missing")
+	}
+	if err != nil {
 		return logcopy.Chunk{}, err
 	}
-	return o.decode(data)
+	return r.decode(data)
 }
 
-func (o objectRef) decode(data []byte) (logcopy.Chunk, error) {
-	batches, hasFooter := bytes.CutSuffix(data, o.footer())
-	chunk := logcopy.Chunk{From: o.From, End: o.End, Batches: batches}
+func (r rangeRef) decode(data []byte) (logcopy.Chunk, error) {
+	batches, hasFooter := bytes.CutSuffix(data, r.footer(len(data)-len(r.footer(0))))
+	chunk := logcopy.Chunk{From: r.From, End: r.End, Batches: batches}
 	switch {
-	case int64(len(data)) != o.Size:
-		return chunk, o.damaged("has %d of %d bytes", len(data), o.Size)
-	case checksum(data) != o.SHA256:
-		return chunk, o.damaged("does not match its checksum")
+	case int64(len(data)) != r.Size:
+		return chunk, r.damaged("is truncated")
+	case checksum(data) != r.CRC:
+		return chunk, r.damaged("does not match its checksum")
 	case !hasFooter:
-		return chunk, o.damaged("has the footer of another object")
+		return chunk, r.damaged("has the footer of another range")
 	}
-	size, end := 0, o.From
+	size, end := 0, r.From
 	for h, batch := range chunk.All() {
-		if h.BaseOffset < end && size > 0 || h.EndOffset() <= end || h.EndOffset() > o.End {
-			return chunk, o.damaged("has a misplaced batch at offset %d", h.BaseOffset)
+		if h.BaseOffset < end && size > 0 || h.EndOffset() <= end || h.EndOffset() > r.End {
+			return chunk, r.damaged("has a misplaced batch at offset %d", h.BaseOffset)
 		}
 		size, end = size+len(batch), h.EndOffset()
 	}
 	if size != len(batches) {
-		return chunk, o.damaged("has a malformed batch at byte %d", size)
+		return chunk, r.damaged("has a malformed batch at byte %d", size)
 	}
 	return chunk, nil
 }
@@ -96,13 +101,13 @@ func takeInventory(ctx context.Context, s store.Store, dir string) (inventory, e
 	return sizes, err
 }
 
-// check returns ErrDamaged if an object of the topics is missing or has the wrong size.
-func (v inventory) check(topics []topic) error {
-	for o := range objects(topics) {
-		if size, ok := v[o.Key]; !ok {
-			return o.damaged("is missing")
-		} else if size != o.Size {
-			return o.damaged("has %d of %d bytes", size, o.Size)
+// check returns ErrDamaged if an object of m's topics is missing or has the wrong size.
+func (v inventory) check(m *manifest) error {
+	for r := range ranges(m.Topics) {
+		if size, ok := v[r.Key]; !ok {
+			return r.damaged("is missing")
+		} else if want := m.Objects[r.Key].Size; size != want {
+			return r.damaged("has %d of %d bytes", size, want)
 		}
 	}
 	return nil

@@ -124,14 +124,14 @@ func (j *Job) checkKept(ctx context.Context, catalog *Catalog, full string) ([]s
 		}
 		m, err := loadManifest(ctx, j.Store, b.Full, b.ID)
 		if err == nil {
-			err = stored.check(m.Topics)
+			err = stored.check(m)
 		}
 		if err != nil {
 			return nil, fmt.Errorf("backup %s is not complete: %w", b.ID, err)
 		}
 		delete(unused, m.dataDir())
-		for o := range objects(m.Topics) {
-			delete(unused, path.Dir(o.Key))
+		for key := range m.Objects {
+			delete(unused, path.Dir(key))
 		}
 	}
 	return slices.Sorted(maps.Keys(unused)), nil

@@ -198,18 +198,18 @@ func (p *partitionImport) write(ctx context.Context) error {
 	}
 }
 
-// writeOnce reads all objects, also those that an earlier run has imported: the comparison needs them.
+// writeOnce reads all ranges, also those that an earlier run has imported: the comparison needs them.
 func (p *partitionImport) writeOnce(ctx context.Context) error {
 	if err := p.writer.Sync(ctx); err != nil {
 		return err
 	}
 	d, from := newDigest(), int64(0) // the offsets below the first batch become fillers
-	for i := range p.Objects {
-		chunk, err := objectRef{&p.Objects[i], &p.m.Topics[p.topicIndex], int(p.id.Number)}.read(ctx, p.Store)
+	for i := range p.Ranges {
+		chunk, err := rangeRef{&p.Ranges[i], &p.m.Topics[p.topicIndex], int(p.id.Number)}.read(ctx, p.Store)
 		if err != nil {
 			return err
 		}
-		size := int(p.Objects[i].Size)
+		size := int(p.Ranges[i].Size)
 		chunk.From, from = from, chunk.End
 		for h, batch := range chunk.All() {
 			if h.EndOffset() <= p.Start { // deleted between two backups

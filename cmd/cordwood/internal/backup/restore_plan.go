@@ -3,6 +3,7 @@ package backup
 import (
 	"cmp"
 	"context"
+	"crypto/sha256"
 	"fmt"
 	"maps"
 	"slices"
@@ -49,7 +50,7 @@ func (r *restoration) load(ctx context.Context) error {
 	if err != nil {
 		return err
 	}
-	return stored.check(r.m.Topics)
+	return stored.check(r.m)
 }
 
 func (r *restoration) selectTopics() error {
@@ -74,8 +75,8 @@ func (r *restoration) selectTopics() error {
 		if other, taken := sources[metric]; taken {
 			return fmt.Errorf("%w: %s and %s would both be restored as %s", ErrRefused, other, t.Name, restored.Name)
 		}
-		for o := range objects(r.m.Topics[i : i+1]) {
-			restored.Bytes += o.Size
+		for part := range ranges(r.m.Topics[i : i+1]) {
+			restored.Bytes += part.Size
 		}
 		sources[metric], r.result.Topics = t.Name, append(r.result.Topics, restored)
 	}
@@ -84,10 +85,10 @@ func (r *restoration) selectTopics() error {
 
 // owners returns the owner of each new topic. It covers the options that shape a topic, so that a rerun cannot silently ignore new ones.
 func (r *restoration) owners() map[string]string {
-	options := checksum(fmt.Append(nil, r.opt.Configs, r.opt.Replication))[:8]
+	options := sha256.Sum256(fmt.Append(nil, r.opt.Configs, r.opt.Replication))
 	owners := map[string]string{}
 	for _, t := range r.result.Topics {
-		owners[t.Name] = fmt.Sprintf("restore of %s from backup %s with options %s", t.Source, r.m.ID, options)
+		owners[t.Name] = fmt.Sprintf("restore of %s from backup %s with options %x", t.Source, r.m.ID, options[:4])
 	}
 	return owners
 }
@@ -157,10 +158,10 @@ func (r *restoration) checkRetention(t *topic, effective map[string]string, now 
 	if err != nil || retention < 0 {
 		return err
 	}
-	for o := range objects([]topic{*t}) {
-		if o.Oldest >= 0 && now.UnixMilli()-o.Oldest > retention {
+	for part := range ranges([]topic{*t}) {
+		if part.Oldest >= 0 && now.UnixMilli()-part.Oldest > retention {
 			return fmt.Errorf("%w: %s has records from %s, older than its %s=%d: pass -c %[4]s=VALUE to keep them, or --allow-expired",
-				ErrRefused, t.Name, time.UnixMilli(o.Oldest).UTC().Format(time.RFC3339), metadata.SettingRetentionMS, retention)
+				ErrRefused, t.Name, time.UnixMilli(part.Oldest).UTC().Format(time.RFC3339), metadata.SettingRetentionMS, retention)
 		}
 	}
 	return nil

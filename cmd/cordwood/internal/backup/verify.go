@@ -3,10 +3,14 @@ package backup
 import (
 	"context"
 	"errors"
+	"fmt"
+	"io/fs"
+	"maps"
 	"slices"
 	"sync"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
+	"cordwood/cmd/cordwood/internal/store"
 	"cordwood/logstore/record"
 )
 
@@ -55,7 +59,7 @@ func (j *Job) Verify(ctx context.Context, id string) (*Verified, error) {
 		total = backups[0].Bytes
 	}
 	j.Meter.Begin("verifying", total)
-	intact := map[object]bool{} // backups share objects
+	intact := map[offsetRange]bool{} // backups share ranges
 	for _, b := range backups {
 		m, err := loadManifest(ctx, j.Store, b.Full, b.ID)
 		if err == nil {
@@ -65,8 +69,8 @@ func (j *Job) Verify(ctx context.Context, id string) (*Verified, error) {
 			return nil, err
 		}
 		verdict := VerifiedBackup{ID: b.ID, Intact: true}
-		for o := range objects(m.Topics) {
-			verdict.Intact = verdict.Intact && intact[*o.object]
+		for r := range ranges(m.Topics) {
+			verdict.Intact = verdict.Intact && intact[*r.offsetRange]
 		}
 		v.Backups = append(v.Backups, verdict)
 	}
@@ -74,29 +78,70 @@ func (j *Job) Verify(ctx context.Context, id string) (*Verified, error) {
 	return v, nil
 }
 
-// verifyObjects reads the objects of m that have no verdict yet. It applies the checks of an import, so that a restore accepts them.
-func (j *Job) verifyObjects(ctx context.Context, m *manifest, intact map[object]bool, v *Verified) error {
-	unread := slices.DeleteFunc(slices.Collect(objects(m.Topics)), func(o objectRef) bool {
-		_, done := intact[*o.object]
-		return done
-	})
+// verifyObjects reads the objects that hold a range of m without a verdict. A range is intact only if its whole object is.
+func (j *Job) verifyObjects(ctx context.Context, m *manifest, intact map[offsetRange]bool, v *Verified) error {
+	unread := map[string][]rangeRef{}
+	for r := range ranges(m.Topics) {
+		if _, done := intact[*r.offsetRange]; !done {
+			unread[r.Key] = append(unread[r.Key], r)
+		}
+	}
 	var mu sync.Mutex
-	return logcopy.Each(ctx, j.Parallel, unread, func(ctx context.Context, o objectRef) error {
-		chunk, err := o.read(ctx, j.Store)
-		if err != nil && !errors.Is(err, ErrDamaged) {
+	return logcopy.Each(ctx, j.Parallel, slices.Sorted(maps.Keys(unread)), func(ctx context.Context, key string) error {
+		o := m.Objects[key]
+		problems, err := j.verifyObject(ctx, key, o, unread[key])
+		if err != nil {
 			return err
 		}
-		if err == nil {
-			if invalid := record.ValidateImport(chunk.Batches, nil); invalid != nil {
-				err = o.damaged("has an invalid %v", invalid)
-			}
-		}
+		var progress int64
 		mu.Lock()
 		v.Objects, v.Bytes = v.Objects+1, v.Bytes+o.Size
-		if intact[*o.object] = err == nil; err != nil {
-			v.Problems = append(v.Problems, err.Error())
+		for _, problem := range problems {
+			v.Problems = append(v.Problems, problem.Error())
+		}
+		for _, r := range unread[key] {
+			intact[*r.offsetRange], progress = len(problems) == 0, progress+r.Size
 		}
 		mu.Unlock()
-		return j.Meter.Add(ctx, o.Size, int(o.Size))
+		return j.Meter.Add(ctx, progress, int(o.Size))
 	})
+}
+
+// verifyObject returns a problem for each damaged range, or else one if the rest of the object is damaged.
+func (j *Job) verifyObject(ctx context.Context, key string, o object, listed []rangeRef) (problems []error, err error) {
+	data, err := j.Store.Get(ctx, key, o.Size)
+	var unreadable string
+	switch {
+	case errors.Is(err, fs.ErrNotExist):
+		unreadable = "is missing"
+	case errors.Is(err, store.ErrTooLarge):
+		unreadable = fmt.Sprintf("has more than %d bytes", o.Size)
+	case err != nil:
+		return nil, err
+	case int64(len(data)) != o.Size:
+		unreadable = fmt.Sprintf("has %d of %d bytes", len(data), o.Size)
+	}
+	for _, r := range listed {
+		if unreadable != "" {
+			problems = append(problems, r.damaged("%s", unreadable))
+		} else if problem := r.verify(data[r.Position:][:r.Size]); problem != nil {
+			problems = append(problems, problem)
+		}
+	}
+	if len(problems) == 0 && checksum(data) != o.CRC {
+		return []error{fmt.Errorf("%w: object %s does not match its checksum outside the backup's ranges", ErrDamaged, key)}, nil
+	}
+	return problems, nil
+}
+
+// verify applies the checks of an import, so that a restore accepts the range.
+func (r rangeRef) verify(data []byte) error {
+	chunk, err := r.decode(data)
+	if err != nil {
+		return err
+	}
+	if err := record.ValidateImport(chunk.Batches, nil); err != nil {
+		return r.damaged("has an invalid %v", err)
+	}
+	return nil
 }

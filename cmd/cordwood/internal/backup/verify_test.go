@@ -3,6 +3,7 @@ package backup
 import (
 	"context"
 	"io/fs"
+	"math"
 	"os"
 	"slices"
 	"testing"
@@ -38,11 +39,16 @@ func (m memory) Get(_ context.Context, key string, _ int64) ([]byte, error) { re
 
 func TestVerifyDetectsEveryFlippedBit(t *testing.T) {
 	w := newWorld(t)
+	require.NoError(t, w.cluster.CreateTopic("unlisted", 1, nil))
+	w.produce("unlisted", "x")
 	w.produce("t", "a", "b")
 	full := w.create(true)
 	w.produce("t", "c")
 	for _, b := range []*Created{full, w.create(false)} {
-		w.rewrite(b, func(m *manifest) { m.Topics[0].Configs = nil }) // only to save time
+		w.rewrite(b, func(m *manifest) {
+			m.Topics = m.Topics[:1]   // as if it was deleted during the backup: its range stays in the first object
+			m.Topics[0].Configs = nil // only to save time
+		})
 	}
 	files, err := w.disk.List(t.Context(), full.ID)
 	require.NoError(t, err)
@@ -74,9 +80,17 @@ func TestVerifyNamesTheCause(t *testing.T) {
 	w := newWorld(t)
 	w.produce("t", "a")
 	b := w.create(true)
-	object, manifestFile := w.path(slices.Collect(objects(w.manifest(b).Topics))[0].Key), w.path(manifestKey(b.ID, b.ID))
+	object, manifestFile := w.path(slices.Collect(ranges(w.manifest(b).Topics))[0].Key), w.path(manifestKey(b.ID, b.ID))
 	key := func(key string) func() {
-		return func() { w.rewrite(b, func(m *manifest) { m.Topics[0].Partitions[0].Objects[0].Key = key }) }
+		return func() {
+			w.rewrite(b, func(m *manifest) {
+				r := &m.Topics[0].Partitions[0].Ranges[0]
+				m.Objects[key], r.Key = m.Objects[r.Key], key
+			})
+		}
+	}
+	change := func(f func(*offsetRange)) func() {
+		return func() { w.rewrite(b, func(m *manifest) { f(&m.Topics[0].Partitions[0].Ranges[0]) }) }
 	}
 	for _, c := range []struct {
 		spoil func()
@@ -89,11 +103,15 @@ func TestVerifyNamesTheCause(t *testing.T) {
 		{func() { require.NoError(t, os.Truncate(manifestFile, 0)) }, "checksum does not match"},
 		{key("../outside"), "is outside the backup"},
 		{key(object), "is outside the backup"},
-		{key(b.ID + "/data/" + b.ID + "/../../../0-0-0"), "is outside the backup"},
-		{key("20200101T000000Z-00000000/data/" + b.ID + "/0-0-0"), "is outside the backup"},
+		{key(b.ID + "/data/" + b.ID + "/../../../0"), "is outside the backup"},
+		{key("20200101T000000Z-00000000/data/" + b.ID + "/0"), "is outside the backup"},
+		{change(func(r *offsetRange) { r.Key = "../outside" }), "is outside object"},
+		{change(func(r *offsetRange) { r.Position = -1 }), "is outside object"},
+		{change(func(r *offsetRange) { r.Position = math.MaxInt64 }), "is outside object"},
+		{change(func(r *offsetRange) { r.Size++ }), "is outside object"},
 		{func() { w.rewrite(b, func(m *manifest) { m.Full = ".." }) }, "that of another backup"},
 		{func() { w.rewrite(b, func(m *manifest) { m.Topics[0].Partitions[0].End++ }) }, "end at offset 1 instead of 2"},
-		{func() { w.rewrite(b, func(m *manifest) { m.Topics[0].Name = "other" }) }, "footer of another object"},
+		{func() { w.rewrite(b, func(m *manifest) { m.Topics[0].Name = "other" }) }, "footer of another range"},
 		{func() { w.rewrite(b, func(m *manifest) { m.Offsets = []groupOffset{{Topic: "t", Partition: 2}} }) }, "invalid offset"},
 	} {
 		saved := map[string][]byte{}
@@ -139,17 +157,18 @@ func FuzzDecodeManifest(f *testing.F) {
 	}
 	f.Fuzz(func(t *testing.T, body []byte, key string) {
 		if m, err := decodeManifest(slices.Concat(manifestHeader(body), []byte("\n"), body), key); err == nil {
-			for o := range objects(m.Topics) {
+			for o := range ranges(m.Topics) {
 				require.True(t, fs.ValidPath(o.Key))
+				require.True(t, o.Position >= 0 && o.Position < o.Position+o.Size && o.Position+o.Size <= m.Objects[o.Key].Size)
 			}
 		}
 	})
 }
 
-func FuzzDecodeObject(f *testing.F) {
+func FuzzDecodeRange(f *testing.F) {
 	f.Add(record.NewBatch(3, record.NewRecord{}))
 	f.Fuzz(func(t *testing.T, batches []byte) {
-		o := objectRef{&object{From: 3, End: 9}, &topic{Name: "t"}, 0}
+		o := rangeRef{&offsetRange{From: 3, End: 9}, &topic{Name: "t"}, 0}
 		if chunk, err := o.decode(slices.Concat(o.seal([][]byte{batches})...)); err == nil {
 			for h := range chunk.All() {
 				require.True(t, h.EndOffset() > 3 && h.EndOffset() <= 9)

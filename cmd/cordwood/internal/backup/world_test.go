@@ -80,7 +80,7 @@ func (w *world) manifest(b *Created) *manifest {
 
 // records returns what a backup holds of partition 0 of a topic, as offset:value. Long values are cut.
 func (w *world) records(b *Created, name string) (all []string) {
-	for o := range objects(w.manifest(b).Topics) {
+	for o := range ranges(w.manifest(b).Topics) {
 		if o.topic.Name != name || o.partition != 0 {
 			continue
 		}

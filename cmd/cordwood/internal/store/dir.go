@@ -3,6 +3,7 @@ package store
 import (
 	"context"
 	"errors"
+	"io"
 	"io/fs"
 	"os"
 	"path"
@@ -85,7 +86,17 @@ func (d dir) Put(_ context.Context, key string, parts ...[]byte) error {
 	})
 }
 
-func (d dir) Get(_ context.Context, key string, limit int64) (data []byte, err error) {
+func (d dir) Get(_ context.Context, key string, limit int64) ([]byte, error) {
+	return d.read(key, func(f *os.File, size int64) ([]byte, error) { return readObject(f, size, limit) })
+}
+
+func (d dir) GetRange(_ context.Context, key string, position, size int64) ([]byte, error) {
+	return d.read(key, func(f *os.File, end int64) ([]byte, error) {
+		return readObject(io.NewSectionReader(f, position, size), min(size, max(0, end-position)), size)
+	})
+}
+
+func (d dir) read(key string, read func(f *os.File, size int64) ([]byte, error)) (data []byte, err error) {
 	err = d.with(func(root *os.Root) error {
 		f, err := root.Open(key)
 		if err != nil {
@@ -93,7 +104,7 @@ func (d dir) Get(_ context.Context, key string, limit int64) (data []byte, err e
 		}
 		info, err := f.Stat()
 		if err == nil {
-			data, err = readObject(f, info.Size(), limit)
+			data, err = read(f, info.Size())
 		}
 		return errors.Join(err, f.Close())
 	})

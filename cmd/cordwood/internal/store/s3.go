@@ -122,9 +122,29 @@ func (j joined) ReadAt(p []byte, offset int64) (n int, err error) {
 	return n, nil
 }
 
-func (s *s3) Get(ctx context.Context, key string, limit int64) (data []byte, err error) {
+func (s *s3) Get(ctx context.Context, key string, limit int64) ([]byte, error) {
+	return s.get(ctx, key, limit, minio.GetObjectOptions{})
+}
+
+func (s *s3) GetRange(ctx context.Context, key string, position, size int64) ([]byte, error) {
+	var opt minio.GetObjectOptions
+	if err := opt.SetRange(position, position+size-1); err != nil {
+		return nil, err
+	}
+	data, err := s.get(ctx, key, size, opt)
+	if errors.Is(err, ErrTooLarge) {
+		err = errors.New("the S3 service, or a proxy before it, ignores the Range header")
+	}
+	return data, err
+}
+
+func (s *s3) get(ctx context.Context, key string, limit int64, opt minio.GetObjectOptions) (data []byte, err error) {
 	err = s.retry(ctx, func() error {
-		body, info, _, err := s.client.GetObject(ctx, s.bucket, s.prefix+key, minio.GetObjectOptions{})
+		body, info, _, err := s.client.GetObject(ctx, s.bucket, s.prefix+key, opt)
+		if minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable { // the object ends before the range
+			data = nil
+			return nil
+		}
 		if err != nil {
 			return err
 		}

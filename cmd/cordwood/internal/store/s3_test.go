@@ -11,6 +11,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/iotest"
@@ -74,6 +75,33 @@ func TestS3ObjectWithoutALength(t *testing.T) {
 	require.Equal(t, "data", string(data))
 	_, err = s.Get(t.Context(), "key", 3)
 	require.ErrorIs(t, err, ErrTooLarge)
+}
+
+func TestGetRange(t *testing.T) {
+	directory, err := Open(t.TempDir(), Options{Timeout: time.Minute})
+	require.NoError(t, err)
+	require.NoError(t, directory.Put(t.Context(), "key", []byte("data")))
+	bucket := open(t, s3Options(serve(t, func(w http.ResponseWriter, r *http.Request) {
+		switch path.Base(r.URL.Path) {
+		case "key":
+			http.ServeContent(w, r, "", time.Now(), strings.NewReader("data"))
+		case "whole":
+			beginObject(w, "4", "data")
+		default:
+			fail(w, http.StatusNotFound, "NoSuchKey")
+		}
+	}), nil))
+	for _, s := range []Store{directory, bucket} {
+		for r, want := range map[[2]int64]string{{0, 1}: "d", {0, 4}: "data", {1, 2}: "at", {3, 2}: "a", {4, 1}: "", {9, 1}: ""} {
+			data, err := s.GetRange(t.Context(), "key", r[0], r[1])
+			require.NoError(t, err, r)
+			require.Equal(t, want, string(data), r)
+		}
+		_, err = s.GetRange(t.Context(), "missing", 0, 1)
+		require.ErrorIs(t, err, fs.ErrNotExist)
+	}
+	_, err = bucket.GetRange(t.Context(), "whole", 1, 2)
+	require.ErrorContains(t, err, "ignores the Range header")
 }
 
 func TestS3ForbiddenIsNotAlwaysBlamedOnTheCredentials(t *testing.T) {

@@ -32,6 +32,8 @@ type Store interface {
 	Put(ctx context.Context, key string, parts ...[]byte) error
 	// Get reads an object of at most limit bytes.
 	Get(ctx context.Context, key string, limit int64) ([]byte, error)
+	// GetRange reads size bytes from a position, or fewer if the object ends before. size must be positive.
+	GetRange(ctx context.Context, key string, position, size int64) ([]byte, error)
 	// List returns the objects below a directory, at any depth. A missing directory is empty.
 	List(ctx context.Context, dir string) ([]Entry, error)
 	// Dirs returns the names of the top-level directories that hold objects.
@@ -120,6 +122,10 @@ func (l limited) Delete(ctx context.Context, key string) error {
 
 func (l limited) Get(ctx context.Context, key string, limit int64) ([]byte, error) {
 	return within(ctx, l, "read "+key, func(ctx context.Context) ([]byte, error) { return l.store.Get(ctx, key, limit) })
+}
+
+func (l limited) GetRange(ctx context.Context, key string, position, size int64) ([]byte, error) {
+	return within(ctx, l, "read "+key, func(ctx context.Context) ([]byte, error) { return l.store.GetRange(ctx, key, position, size) })
 }
 
 func (l limited) List(ctx context.Context, dir string) ([]Entry, error) {
