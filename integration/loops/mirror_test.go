@@ -287,9 +287,11 @@ func TestMirrorFailoverReportsLoss(t *testing.T) {
 			p.RecordBatches = []byte{}
 		}
 	})
+	c.kill() // it must not see the new partition while that is empty
 	m.source.send("t", 1, "lost", "too")
 	m.source.cli("topic add-partitions t --to 4")
 	m.source.send("t", 3, "never", "at", "all")
+	c = m.run("")
 	converges(t, []any{false, int64(2), false, int64(3)}, func() []any {
 		return []any{m.partition("t", 0).Behind, m.partition("t", 1).Lag, m.partition("t", 2).Behind, m.partition("t", 3).Lag}
 	})
