@@ -36,6 +36,13 @@ func (c *Conn) Leader(p Partition) (node, epoch int32, known bool) {
 	return l.node, l.epoch, known
 }
 
+// ForgetLeader drops a leader that is known to be deposed.
+func (c *Conn) ForgetLeader(p Partition) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	delete(c.leaders, p)
+}
+
 // FindLeaders looks up the leaders that are not cached, in one attempt. Those of offline partitions stay unknown.
 func (c *Conn) FindLeaders(ctx context.Context, partitions []Partition) error {
 	req, requested := kmsg.NewPtrMetadataRequest(), map[string]bool{}

@@ -150,6 +150,9 @@ func (c *Conn) Fetch(ctx context.Context, items []*Fetched, maxBytes int32, maxW
 				}
 			}
 		}
+		if len(resp.Topics) == 0 && resp.ThrottleMillis > 0 {
+			return errors.New("a quota throttles the fetches")
+		}
 		return kerr.ErrorForCode(resp.ErrorCode)
 	})
 }

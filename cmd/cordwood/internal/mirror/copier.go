@@ -48,6 +48,7 @@ type copier struct {
 	mu       sync.Mutex
 	topics   map[string]*topic      // the read-only ones, by local name; only the round changes the map
 	assigned map[int32][]*partition // by source leader
+	pinned   map[int32]int64        // bytes of importing, by target leader
 
 	// the round's
 	offsets     offsetSync
@@ -59,7 +60,7 @@ type copier struct {
 // Run takes over the mirror and copies until ctx ends or the mirror is deleted. It outlasts any outage of either cluster, and fails only
 // if another copier takes over or the source becomes another cluster.
 func (l *Link) Run(ctx context.Context, opt RunOptions) error {
-	warnings, err := checkVersions(ctx, l.Source)
+	warnings, err := checkSource(ctx, l.Source)
 	if err != nil {
 		return err
 	}
@@ -72,7 +73,7 @@ func (l *Link) Run(ctx context.Context, opt RunOptions) error {
 		opt.Log("warning: %s", w)
 	}
 	c := &copier{Link: l, opt: opt, epoch: epoch, meter: &logcopy.Meter{Rate: opt.Rate}, importing: semaphore.NewWeighted(importBytes),
-		topics: map[string]*topic{}, importedEnd: map[logcopy.Partition]int64{}}
+		topics: map[string]*topic{}, pinned: map[int32]int64{}, importedEnd: map[logcopy.Partition]int64{}}
 	ctx, cancel := context.WithCancel(ctx)
 	defer c.workers.Wait()
 	defer cancel()
@@ -168,11 +169,19 @@ func (c *copier) refresh(ctx context.Context) error {
 		return fmt.Errorf("%w: another copier has taken over mirror %s", logcopy.ErrRefused, c.Name)
 	case c.State.Epoch < c.epoch && c.deletedEverywhere(ctx): // and created again
 		return errDeleted
-	case c.State.Epoch < c.epoch:
+	case c.State.Epoch < c.epoch || c.lacksPartitions():
 		return errors.New("the controller's metadata is behind")
 	}
 	c.adopt()
 	return nil
+}
+
+// lacksPartitions reports whether the state has fewer partitions of a topic than an earlier one had.
+func (c *copier) lacksPartitions() bool {
+	return slices.ContainsFunc(c.readOnlyTopics(), func(name string) bool {
+		stored, t := c.State.Topics[name], c.topics[name]
+		return stored != nil && stored.ID == t.ref.Topic && len(stored.Partitions) < len(t.partitions)
+	})
 }
 
 // deletedEverywhere confirms through raft that this copier's mirror is gone, since a description may be stale.

@@ -9,7 +9,6 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
 	"cordwood/fsm/access"
@@ -107,7 +106,7 @@ func (l *Link) Create(ctx context.Context, opt CreateOptions) (*Plan, error) {
 }
 
 func (c *checker) check(ctx context.Context, user string) error {
-	warnings, err := checkVersions(ctx, c.Source)
+	warnings, err := checkSource(ctx, c.Source)
 	if err != nil {
 		return err
 	}
@@ -215,28 +214,4 @@ func (c *checker) checkAccess(ctx context.Context, topics map[string]string, gro
 			c.warn("user %s must be created with cordwood user add: credentials cannot be exported", user.Name)
 		}
 	}
-}
-
-// checkVersions refuses a source before Kafka 2.3, and warns of one whose fetches have no topic ids.
-func checkVersions(ctx context.Context, source *logcopy.Conn) (warnings []string, err error) {
-	const firstFetch, fetchWithTopicIDs = 11, 13
-	var resp *kmsg.ApiVersionsResponse
-	err = source.Retry(ctx, func(ctx context.Context) (err error) {
-		req := kmsg.NewPtrApiVersionsRequest()
-		req.ClientSoftwareName, req.ClientSoftwareVersion = "cordwood", "mirror"
-		if resp, err = req.RequestWith(ctx, source); err != nil {
-			return err
-		}
-		return kerr.ErrorForCode(resp.ErrorCode)
-	})
-	if err != nil {
-		return nil, fmt.Errorf("source: %w", err)
-	}
-	switch i := slices.IndexFunc(resp.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey == kmsg.Fetch.Int16() }); {
-	case i < 0 || resp.ApiKeys[i].MaxVersion < firstFetch:
-		return nil, fmt.Errorf("%w: the source is older than Kafka 2.3", logcopy.ErrRefused)
-	case resp.ApiKeys[i].MaxVersion < fetchWithTopicIDs:
-		return []string{"the source is older than Kafka 3.1 and has no topic ids in Fetch, so a re-created topic may go unnoticed"}, nil
-	}
-	return nil, nil
 }

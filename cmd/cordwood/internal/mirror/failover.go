@@ -18,6 +18,9 @@ type FailoverResult struct {
 	// OffsetsAt is when the group offsets were read from the source. Consumers repeat what they read afterwards.
 	OffsetsAt time.Time `json:"offsetsAt,omitzero"`
 	Lag       int64     `json:"lag"` // offsets, as last known
+	// OffsetsHeldBy and Problems are those of the copier's last report. They name source topics that were never mirrored.
+	OffsetsHeldBy string   `json:"offsetsHeldBy"`
+	Problems      []string `json:"problems"`
 	// Partitions lists those that were behind, stopped or unreachable, or had an open transaction.
 	Partitions []FailedOverPartition `json:"partitions"`
 }
@@ -55,6 +58,7 @@ func (l *Link) Failover(ctx context.Context, topics []string, dryRun bool) (*Fai
 func (l *Link) describeLoss(ctx context.Context, names []string) *FailoverResult {
 	report := &l.State.Report
 	result := &FailoverResult{Topics: append([]string{}, names...), Partitions: []FailedOverPartition{},
+		OffsetsHeldBy: report.OffsetsHeldBy, Problems: append([]string{}, report.Problems...),
 		CheckedAt: fromMillis(report.CheckedAt).UTC(), OffsetsAt: fromMillis(report.OffsetsAt).UTC()}
 	_, target := l.partitions(names)
 	ends, stable := bounds(ctx, l.Target, target, logcopy.HighWatermark), bounds(ctx, l.Target, target, logcopy.LastStable)

@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"errors"
+	"fmt"
 	"slices"
 	"time"
 
@@ -16,11 +17,14 @@ import (
 const (
 	// The records in memory are those of one fetch for each source broker, and at most importBytes on their way to the target.
 	fetchBytes  = 4 << 20
-	importBytes = 24 << 20
+	importBytes = 32 << 20
 	// backlogPartitions limits a fetch while responses are full, because further partitions would only cost the source time.
 	backlogPartitions = 64
 
 	fetchWait = 500 * time.Millisecond
+	// backlogWait applies while records are known to exist, so the source normally responds at once. Kafka 3.6 and 3.7 use it as the time
+	// limit for reading from tiered storage.
+	backlogWait = 5 * time.Second
 	// importWait is how long the next fetch waits for the imports of the previous one, so that it can include their partitions.
 	importWait = 100 * time.Millisecond
 )
@@ -57,28 +61,31 @@ func (c *copier) dispatch(ctx context.Context) {
 // work is what a fetcher has taken, by the step that each partition needs.
 type work struct {
 	sync, validate, fetch []*partition
+	backlog               bool // the source has records for some partition in fetch
 	othersBusy            bool // some of the broker's partitions will soon want a fetch
 }
 
 // fetchFrom copies the partitions that one source broker leads, until ctx ends. Imports run beside it, so a slow target leader delays
 // only its own partitions.
 func (c *copier) fetchFrom(ctx context.Context, node int32) {
-	for backlog := false; ctx.Err() == nil; {
-		w := c.take(node, backlog)
+	for full := false; ctx.Err() == nil; {
+		w := c.take(node, full)
 		imports := []<-chan struct{}{c.startImport(ctx, c.emptyImports(w.sync))}
 		c.validate(ctx, w.validate)
 		wait := fetchWait
-		if backlog || w.othersBusy || len(w.sync)+len(w.validate) > 0 {
+		if w.backlog {
+			wait = backlogWait
+		} else if full || w.othersBusy || len(w.sync)+len(w.validate) > 0 {
 			wait = 0
 		}
 		var fetched []transfer
-		fetched, backlog = c.fetch(ctx, w.fetch, wait)
+		fetched, full = c.fetch(ctx, w.fetch, wait)
 		imports = append(imports, c.startImport(ctx, fetched))
 		if size := sizeOf(fetched); size > 0 {
 			_ = c.meter.Add(ctx, 0, size) // it only fails once ctx has ended
 		}
 		switch {
-		case backlog && len(fetched) > 0, len(w.validate) > 0:
+		case full, len(w.validate) > 0:
 		case len(w.sync)+len(fetched) > 0:
 			awaitAll(ctx, imports, importWait)
 		case wait == 0 || len(w.fetch) == 0:
@@ -100,16 +107,20 @@ func awaitAll(ctx context.Context, all []<-chan struct{}, limit time.Duration) {
 
 // take marks the partitions of a broker that are ready as busy. Those that were served longest ago are fetched first: only the first
 // partition of a response may exceed its size limit.
-func (c *copier) take(node int32, backlog bool) (w work) {
+func (c *copier) take(node int32, full bool) (w work) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	now := time.Now()
 	for _, p := range c.assigned[node] {
 		leader, epoch, known := c.Source.Leader(p.source)
+		targetNode, _, _ := c.Target.Leader(p.target)
 		switch {
 		case !p.runnable() || !known || leader != node || now.Before(p.retryAt):
-		case p.busy:
+		case p.busy || c.pinned[targetNode] >= importBytes/2: // a target node that hangs must not take all the room
 			w.othersBusy = true
+		case epoch < p.sourceEpoch: // from the metadata of a deposed leader, which would deny the epoch and so look diverged
+			c.Source.ForgetLeader(p.source)
+			p.fail("source", fmt.Errorf("its leader epoch is %d, but records of epoch %d were copied", epoch, p.sourceEpoch), now)
 		case !p.synced:
 			w.sync = append(w.sync, p)
 		case p.validIn != epoch && p.sourceEpoch != record.NoEpoch && p.sentEnd > 0:
@@ -119,9 +130,10 @@ func (c *copier) take(node int32, backlog bool) (w work) {
 		}
 	}
 	slices.SortStableFunc(w.fetch, func(a, b *partition) int { return a.servedAt.Compare(b.servedAt) })
-	if backlog {
+	if full {
 		w.fetch = w.fetch[:min(len(w.fetch), backlogPartitions)]
 	}
+	w.backlog = slices.ContainsFunc(w.fetch, func(p *partition) bool { return p.unserved })
 	for _, p := range slices.Concat(w.sync, w.validate, w.fetch) {
 		p.busy = true
 	}
@@ -165,8 +177,8 @@ func stillValid(epoch *logcopy.EpochEnd, start *logcopy.Listed, end int64) (bool
 	return start.Err == nil && start.Offset >= end, start.Err
 }
 
-// fetch reads partitions, and releases those with nothing to import. backlog means that the response had no room for some.
-func (c *copier) fetch(ctx context.Context, partitions []*partition, wait time.Duration) (transfers []transfer, backlog bool) {
+// fetch reads partitions, and releases those with nothing to import. full means that the response had records, but no room for all.
+func (c *copier) fetch(ctx context.Context, partitions []*partition, wait time.Duration) (transfers []transfer, full bool) {
 	items := make([]*logcopy.Fetched, len(partitions))
 	c.mu.Lock()
 	for i, p := range partitions {
@@ -179,7 +191,7 @@ func (c *copier) fetch(ctx context.Context, partitions []*partition, wait time.D
 	}
 	c.Source.Fetch(ctx, items, int32(maxBytes), wait)
 
-	var outOfRange []*partition
+	var outOfRange, unserved []*partition
 	c.mu.Lock()
 	now := time.Now()
 	for i, p := range partitions {
@@ -196,20 +208,27 @@ func (c *copier) fetch(ctx context.Context, partitions []*partition, wait time.D
 			if p.busy = ok; ok {
 				transfers = append(transfers, newTransfer(p, chunk, f.Position.Epoch))
 			}
-			backlog = backlog || p.servedAt != now
+			if p.unserved {
+				unserved = append(unserved, p)
+			}
+		}
+	}
+	if len(transfers) == 0 {
+		for _, p := range unserved {
+			p.fail("source", fmt.Errorf("it returns no records at offset %d, below its high watermark", p.position().Offset), now)
 		}
 	}
 	c.mu.Unlock()
 	c.explainOutOfRange(ctx, outOfRange)
-	return transfers, backlog
+	return transfers, len(transfers) > 0 && len(unserved) > 0
 }
 
 // explainOutOfRange compares the partitions' positions with the source's logs, and releases them.
 func (c *copier) explainOutOfRange(ctx context.Context, partitions []*partition) {
 	source, _ := namesOf(partitions)
 	starts, ends := c.Source.ListOffsets(ctx, source, logcopy.LogStart), c.Source.ListOffsets(ctx, source, logcopy.HighWatermark)
+	var skipped []string
 	c.mu.Lock()
-	defer c.mu.Unlock()
 	for i, p := range partitions {
 		p.busy = false
 		err := errors.Join(starts[i].Err, ends[i].Err)
@@ -219,9 +238,13 @@ func (c *copier) explainOutOfRange(ctx context.Context, partitions []*partition)
 		}
 		if err != nil {
 			p.fail("source", err, time.Now())
-		} else {
-			p.outOfRange(starts[i].Offset, ends[i].Offset)
+		} else if p.outOfRange(starts[i].Offset, ends[i].Offset); p.stop == nil && p.end > 0 {
+			skipped = append(skipped, fmt.Sprintf("%s: %v", p.target, &logcopy.DeletedError{From: p.end, LogStart: p.skipTo}))
 		}
+	}
+	c.mu.Unlock()
+	for _, line := range skipped {
+		c.opt.Log("%s; continuing at its log start offset", line)
 	}
 }
 

@@ -3,13 +3,11 @@ package mirror
 import (
 	"cmp"
 	"context"
-	"errors"
 	"fmt"
 	"slices"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
 	"cordwood/logstore/record"
-	"cordwood/transport/client"
 )
 
 // inspection compares the topics to promote with their sources. It trusts nothing that the copier has reported, except its stops.
@@ -19,8 +17,10 @@ type inspection struct {
 	deleted   map[logcopy.Partition]int64 // the source's log start offsets that are above the target's
 	offsets   []logcopy.GroupOffset       // of the source, under the local names
 	blockers  []error
-	permanent bool // waiting will not help
-	partial   bool // a leader did not respond
+	warnings  []error
+	differing []error // groups whose offsets here are not yet, or will never be, the source's
+	permanent bool    // waiting will not help
+	partial   bool    // a leader did not respond
 }
 
 func (i *inspection) block(format string, args ...any) {
@@ -54,9 +54,9 @@ func (l *Link) inspect(ctx context.Context, topics []string) (*inspection, error
 		}
 	}
 	if l.inspectLogs(ctx, i, present); len(present) > 0 {
-		err = l.inspectGroups(ctx, i, present)
+		l.inspectGroups(ctx, i, present)
 	}
-	return i, err
+	return i, ctx.Err()
 }
 
 func (l *Link) inspectLogs(ctx context.Context, i *inspection, names []string) {
@@ -99,56 +99,4 @@ func (l *Link) inspectLogs(ctx context.Context, i *inspection, names []string) {
 		}
 		i.ends[p] = end
 	}
-}
-
-// inspectGroups reads the source's group offsets, and finds the groups that still consume the topics.
-func (l *Link) inspectGroups(ctx context.Context, i *inspection, names []string) error {
-	selected := map[string]bool{}
-	for _, name := range names {
-		selected[l.State.Topics[name].Source] = true
-	}
-	var offsets []logcopy.GroupOffset
-	err := step(ctx, func(ctx context.Context) (err error) {
-		offsets, err = l.Source.GroupOffsets(ctx, func(name string) bool { return selected[name] }, 0)
-		return err
-	})
-	if err != nil {
-		i.block("source: %w", err)
-		return ctx.Err()
-	}
-	i.offsets = l.localOffsets(offsets, i.ends)
-	withOffsets := groupsOf(offsets)
-	conn := l.Source.WithGaps(nil) // GroupOffsets has just heard from every coordinator
-	groups, err := conn.Groups(ctx)
-	if err != nil {
-		i.block("source: list groups: %w", err)
-	}
-	for _, g := range groups {
-		_, hasOffsets := slices.BinarySearch(withOffsets, g.Name)
-		if consumes, err := consumes(ctx, conn, g, hasOffsets, selected); err != nil {
-			i.block("source: group %s: %w", g.Name, err)
-		} else if consumes {
-			i.block("group %s still has members on the source: stop them", g.Name)
-		}
-	}
-	return ctx.Err()
-}
-
-// consumes reports whether a group may be consuming one of the topics. Where its assignment is unknown, its offsets decide.
-func consumes(ctx context.Context, c *client.Client, listed client.ListedGroup, hasOffsets bool, topics map[string]bool) (bool, error) {
-	switch {
-	case listed.State == "Empty" || listed.State == "Dead":
-		return false, nil
-	case listed.State != "" && (listed.State != "Stable" || listed.ProtocolType != "consumer"): // Kafka lists no state before 2.6
-		return hasOffsets, nil
-	}
-	described, err := c.DescribeGroups(ctx, listed.Name)
-	if errors.As(err, new(*client.NoGroupError)) {
-		return false, nil
-	} else if err != nil {
-		return false, err
-	}
-	g := &described[0]
-	assigned := slices.ContainsFunc(g.Partitions, func(p client.GroupPartition) bool { return p.Member != "" && topics[p.Topic] })
-	return assigned || len(g.Members) > 0 && g.State != "Stable" && hasOffsets, nil
 }

@@ -45,6 +45,7 @@ type partition struct {
 
 	busy     bool // a fetcher or an import has it
 	servedAt time.Time
+	unserved bool // the latest fetch returned nothing, although the source has records
 	retryAt  time.Time
 	err      error // why the latest attempt failed
 	errSince time.Time
@@ -119,11 +120,14 @@ func (p *partition) position() logcopy.Position {
 }
 
 // outOfRange handles a position outside the source's log, which holds the offsets [start, end).
+//
+// A first copy begins at the segment that retention deletes next, so it is often overtaken. That is no loss: nobody relies on a partition
+// that never caught up, and its log start offset follows the source's anyway.
 func (p *partition) outOfRange(start, end int64) {
-	switch untouched := p.end == 0 && p.syncedAt.IsZero(); {
+	switch {
 	case start <= p.position().Offset:
 		p.haltDiverged()
-	case untouched || start <= p.acceptedBelow:
+	case p.syncedAt.IsZero() || start <= p.acceptedBelow:
 		p.skipTo = start
 	default:
 		p.halt(metadata.StopOvertaken, end, "%v", &logcopy.DeletedError{From: p.end, LogStart: start})
@@ -135,7 +139,8 @@ func (p *partition) fetched(f *logcopy.Fetched, began, now time.Time) (chunk log
 	if p.goalAt.IsZero() {
 		p.goal, p.goalAt = f.HighWatermark, began
 	}
-	if chunk = f.Chunk; chunk.End == chunk.From && f.HighWatermark > chunk.From { // the response had no room for it
+	chunk = f.Chunk
+	if p.unserved = chunk.End == chunk.From && f.HighWatermark > chunk.From; p.unserved {
 		return chunk, false
 	}
 	p.servedAt = now

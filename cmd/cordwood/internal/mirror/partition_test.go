@@ -39,7 +39,7 @@ func TestPositionOutsideTheSourceLog(t *testing.T) {
 		"accepted":              {func(p *partition) { p.acceptedBelow = 20 }, 20, 30, "", 20},
 		"more than accepted":    {func(p *partition) { p.acceptedBelow = 19 }, 20, 30, metadata.StopOvertaken, 0},
 		"first copy":            {func(p *partition) { p.end, p.syncedAt = 0, time.Time{} }, 20, 30, "", 20},
-		"during the first copy": {func(p *partition) { p.syncedAt = time.Time{} }, 20, 30, metadata.StopOvertaken, 0},
+		"during the first copy": {func(p *partition) { p.syncedAt = time.Time{} }, 20, 30, "", 20},
 		"empty, but caught up":  {func(p *partition) { p.end = 0 }, 20, 30, metadata.StopOvertaken, 0},
 	} {
 		p := following()

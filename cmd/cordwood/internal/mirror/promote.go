@@ -46,13 +46,18 @@ func (e *BlockedError) Unwrap() error { return logcopy.ErrRefused }
 // It claims the topics and commits the final group offsets itself. The coordinators then reject whatever a delayed or paused copier still
 // sends, even before they learn of the promotion.
 func (l *Link) Promote(ctx context.Context, opt PromoteOptions) (*Promotion, error) {
+	warnings, err := checkSource(ctx, l.Source)
+	if err != nil {
+		return nil, err
+	}
 	settled, err := l.awaitSettled(ctx, opt)
 	if err != nil {
 		return nil, err
 	}
 	result := &Promotion{Topics: append([]string{}, settled.names...), DryRun: opt.DryRun, Groups: len(groupsOf(settled.offsets)),
-		Warnings: []string{}}
+		Warnings: append([]string{}, slices.Concat(warnings, problemTexts(settled.warnings))...)}
 	if opt.DryRun || len(settled.names) == 0 {
+		result.Warnings = append(result.Warnings, problemTexts(settled.differing)...)
 		return result, nil
 	}
 	opt.Meter.Begin("copying configs, ACLs and group offsets", 0)
@@ -60,9 +65,10 @@ func (l *Link) Promote(ctx context.Context, opt PromoteOptions) (*Promotion, err
 	if err != nil {
 		return nil, err
 	}
-	if result.Warnings, err = l.finishCopy(ctx, settled); err != nil {
+	if warnings, err = l.finishCopy(ctx, settled); err != nil {
 		return nil, err
 	}
+	result.Warnings = append(result.Warnings, warnings...)
 	last, err := l.inspectFully(ctx, opt.Topics)
 	switch {
 	case err != nil:
@@ -143,7 +149,7 @@ func (l *Link) finishCopy(ctx context.Context, settled *inspection) (warnings []
 	if len(blockers) > 0 {
 		return nil, &BlockedError{blockers}
 	}
-	return append([]string{}, warnings...), nil
+	return warnings, nil
 }
 
 func (i *inspection) equals(other *inspection) bool {

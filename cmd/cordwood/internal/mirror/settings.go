@@ -77,6 +77,9 @@ func (l *Link) copyConfigs(ctx context.Context, names []string) (source map[stri
 	for i, name := range names {
 		have, described := target[name]
 		want, _ := source[sourceNames[i]].Portable(have.Values)
+		if unclean := metadata.SettingUncleanElection; source[sourceNames[i]].Values[unclean] == "false" && slices.Contains(have.Overrides, unclean) {
+			want[unclean] = "false" // typically enabled for one incident, and then removed
+		}
 		maps.Copy(want, l.State.Spec.Configs)
 		maps.DeleteFunc(want, func(key, value string) bool { return key == metadata.SettingCommitRule || have.Values[key] == value })
 		if !described || len(want) == 0 {

@@ -65,12 +65,23 @@ func (c *copier) startImport(ctx context.Context, transfers []transfer) <-chan s
 			byLeader[node] = append(byLeader[node], t)
 		}
 		var leaders sync.WaitGroup
-		for _, transfers := range byLeader {
-			leaders.Go(func() { c.importAll(ctx, transfers) })
+		for node, transfers := range byLeader {
+			c.pin(node, weight)
+			leaders.Go(func() {
+				defer c.pin(node, -weight)
+				c.importAll(ctx, transfers)
+			})
 		}
 		leaders.Wait()
 	})
 	return done
+}
+
+// pin counts the bytes that wait for a target node. Chunks share the memory of their fetch, so each node is charged for all of it.
+func (c *copier) pin(node int32, bytes int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	c.pinned[node] += bytes
 }
 
 // storeEpochs raises the source epochs in the metadata before any batch of theirs is imported.

@@ -1,0 +1,148 @@
+//go:build integration
+
+package loops
+
+import (
+	"sync/atomic"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/integration/harness"
+)
+
+// A deposed leader knows nothing of later epochs. Its response must not count as divergence, which cannot be resumed.
+func TestMirrorIgnoresDeposedSourceLeader(t *testing.T) {
+	t.Parallel()
+	source := startMirrorNodes(t, 1, harness.Options{})
+	m := mirrorOf(t, source.Bootstrap()[0])
+	m.source.create("t", 1)
+	require.NoError(t, source.Kill(source.Nodes...))
+	startAll(t, source)
+	m.source.send("t", 0, "a")
+	c := m.start("")
+	m.awaitCaughtUp("t")
+	require.Positive(t, m.partition("t", 0).SourceEpoch)
+	c.stop()
+
+	m.from.intercept(func(_ kmsg.Request, forward func() kmsg.Response) kmsg.Response {
+		resp := forward()
+		switch resp := resp.(type) {
+		case *kmsg.MetadataResponse:
+			for _, topic := range resp.Topics {
+				for i := range topic.Partitions {
+					topic.Partitions[i].LeaderEpoch = 0
+				}
+			}
+		case *kmsg.OffsetForLeaderEpochResponse:
+			resp.Topics[0].Partitions[0] = kmsg.OffsetForLeaderEpochResponseTopicPartition{LeaderEpoch: -1, EndOffset: -1}
+		case *kmsg.ListOffsetsResponse:
+			resp.Topics[0].Partitions[0] = kmsg.ListOffsetsResponseTopicPartition{}
+		}
+		return resp
+	})
+	c = m.run("")
+	for range 3 {
+		m.awaitRound()
+	}
+	require.True(t, m.partition("t", 0).Behind)
+	m.from.interceptor.Store(nil)
+	m.source.send("t", 0, "b")
+	m.awaitCaughtUp("t")
+	m.awaitStops(stopReasons{})
+	c.stop()
+}
+
+// Kafka 3.6 and 3.7 return nothing if a read from tiered storage takes longer than the fetch may wait.
+func TestMirrorWaitsForTieredStorage(t *testing.T) {
+	t.Parallel()
+	m := newMirrorTest(t)
+	m.source.create("t", 1)
+	m.source.send("t", 0, "a")
+	m.from.intercept(func(req kmsg.Request, forward func() kmsg.Response) kmsg.Response {
+		resp := forward()
+		if fetched, ok := resp.(*kmsg.FetchResponse); ok && req.(*kmsg.FetchRequest).MaxWaitMillis < 2000 {
+			fetched.Topics[0].Partitions[0].RecordBatches = nil
+		}
+		return resp
+	})
+	c := m.start("")
+	m.awaitCaughtUp("t")
+	c.stop()
+}
+
+func TestMirrorFirstCopyFollowsRetention(t *testing.T) {
+	t.Parallel()
+	m := newMirrorTest(t)
+	m.source.create("t", 1)
+	for _, value := range []string{"a", "b", "c", "d"} {
+		m.source.send("t", 0, value)
+	}
+	var deleted atomic.Bool
+	m.from.intercept(func(req kmsg.Request, forward func() kmsg.Response) kmsg.Response {
+		fetch, ok := req.(*kmsg.FetchRequest)
+		if !ok || deleted.Load() {
+			return forward()
+		}
+		if fetch.Topics[0].Partitions[0].FetchOffset > 0 {
+			return nil
+		}
+		resp := forward()
+		if fetched, ok := resp.(*kmsg.FetchResponse); ok { // the four batches have one size
+			p := &fetched.Topics[0].Partitions[0]
+			p.RecordBatches = p.RecordBatches[:len(p.RecordBatches)/4]
+		}
+		return resp
+	})
+	c := m.start("")
+	converges(t, 1, func() int {
+		if logs := m.target.logs("t"); len(logs) == 0 {
+			return 0
+		}
+		return int(m.target.end("t", 0))
+	})
+	m.source.deleteBefore("t", 0, 3)
+	deleted.Store(true)
+	m.awaitCaughtUp("t")
+	m.awaitStops(stopReasons{})
+	require.Contains(t, c.log(), "the source deleted offsets 1 to 2 before they were copied")
+	c.stop()
+}
+
+// All that would surprise after a promotion or a failover shows in their dry runs.
+func TestMirrorDryRunsWarn(t *testing.T) {
+	t.Parallel()
+	m := newMirrorTest(t)
+	m.source.create("t", 1, "unclean.leader.election.enable=true")
+	m.source.send("t", 0, "a", "b", "c")
+	m.source.commit("early", "t", 1)
+	c := m.start("")
+	m.awaitCaughtUp("t")
+	m.target.awaitOffsets("early", groupOffsets{"t/0": 1})
+	m.target.awaitConfig("t", "unclean.leader.election.enable", "true")
+	m.source.cli("topic alter t --delete-config unclean.leader.election.enable")
+	m.target.awaitConfig("t", "unclean.leader.election.enable", "false")
+
+	m.target.commit("early", "t", 3)
+	m.target.commit("removed", "t", 2)
+	m.from.intercept(func(_ kmsg.Request, forward func() kmsg.Response) kmsg.Response {
+		resp := forward()
+		if acls, ok := resp.(*kmsg.DescribeACLsResponse); ok {
+			acls.ErrorCode = kerr.ClusterAuthorizationFailed.Code
+		}
+		return resp
+	})
+	out := m.exits(0, "promote", "--dry-run")
+	require.Contains(t, out, "group early has other offsets in t than on the source")
+	require.Contains(t, out, "group removed has offsets in t that the source does not have")
+	require.Contains(t, out, "the groups that this user cannot describe are invisible")
+	m.from.interceptor.Store(nil)
+
+	m.target.create("taken", 1)
+	m.source.create("taken", 1)
+	m.awaitOffsetsHeldBy("taken")
+	require.Contains(t, m.exits(0, "failover", "--dry-run"), "the copier reported: topic taken: it already exists")
+	c.stop()
+}
