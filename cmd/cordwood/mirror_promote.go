@@ -112,12 +112,6 @@ func (v *mirrorFailoverView) table(w io.Writer, _ bool) {
 		}
 		_, _ = fmt.Fprintf(w, "%s/%d\t%s\t%d\t%s\n", p.Topic, p.Partition, end, p.Lag, dash(strings.Join(notes, "; ")))
 	}
-	for _, problem := range v.Problems {
-		_, _ = fmt.Fprintln(w, "the copier reported:", problem)
-	}
-	if v.OffsetsHeldBy != "" {
-		_, _ = fmt.Fprintln(w, "newer group offsets were held back by", v.OffsetsHeldBy)
-	}
 	verb := "failed over"
 	if v.DryRun {
 		verb = "would fail over"
@@ -132,6 +126,12 @@ func (v *mirrorFailoverView) table(w io.Writer, _ bool) {
 		_, _ = fmt.Fprintln(w, "group offsets were never copied completely")
 	} else {
 		_, _ = fmt.Fprintf(w, "groups resume at their offsets of %s\n", v.OffsetsAt.Format(time.RFC3339))
+	}
+	for _, problem := range v.Problems {
+		_, _ = fmt.Fprintln(w, "the copier reported:", problem)
+	}
+	if v.OffsetsHeldBy != "" {
+		_, _ = fmt.Fprintln(w, "newer group offsets were held back by", v.OffsetsHeldBy)
 	}
 }
 

@@ -106,6 +106,7 @@ func TestMirrorFirstCopyFollowsRetention(t *testing.T) {
 	m.source.deleteBefore("t", 0, 3)
 	deleted.Store(true)
 	m.awaitCaughtUp("t")
+	require.Equal(t, []string{"3:d"}, m.target.committed("t"))
 	m.awaitStops(stopReasons{})
 	require.Contains(t, c.log(), "the source deleted offsets 1 to 2 before they were copied")
 	c.stop()

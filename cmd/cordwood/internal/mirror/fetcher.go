@@ -223,31 +223,6 @@ func (c *copier) fetch(ctx context.Context, partitions []*partition, wait time.D
 	return transfers, len(transfers) > 0 && len(unserved) > 0
 }
 
-// explainOutOfRange compares the partitions' positions with the source's logs, and releases them.
-func (c *copier) explainOutOfRange(ctx context.Context, partitions []*partition) {
-	source, _ := namesOf(partitions)
-	starts, ends := c.Source.ListOffsets(ctx, source, logcopy.LogStart), c.Source.ListOffsets(ctx, source, logcopy.HighWatermark)
-	var skipped []string
-	c.mu.Lock()
-	for i, p := range partitions {
-		p.busy = false
-		err := errors.Join(starts[i].Err, ends[i].Err)
-		if at := p.position().Offset; err == nil && (starts[i].LeaderEpoch != p.validIn || starts[i].Offset <= at && at <= ends[i].Offset) {
-			// The leader has changed since, or its log has grown again. Validation tells which.
-			err, p.validIn = kerr.OffsetOutOfRange, notValidated
-		}
-		if err != nil {
-			p.fail("source", err, time.Now())
-		} else if p.outOfRange(starts[i].Offset, ends[i].Offset); p.stop == nil && p.end > 0 {
-			skipped = append(skipped, fmt.Sprintf("%s: %v", p.target, &logcopy.DeletedError{From: p.end, LogStart: p.skipTo}))
-		}
-	}
-	c.mu.Unlock()
-	for _, line := range skipped {
-		c.opt.Log("%s; continuing at its log start offset", line)
-	}
-}
-
 func namesOf(partitions []*partition) (source, target []logcopy.Partition) {
 	for _, p := range partitions {
 		source, target = append(source, p.source), append(target, p.target)

@@ -119,19 +119,21 @@ func (p *partition) position() logcopy.Position {
 	return logcopy.Position{Offset: p.end, Epoch: p.sourceEpoch}
 }
 
-// outOfRange handles a position outside the source's log, which holds the offsets [start, end).
+// maySkipTo handles a position outside the source's log, which holds the offsets [start, end). Unless the copy may continue at start, it
+// stops the partition.
 //
 // A first copy begins at the segment that retention deletes next, so it is often overtaken. That is no loss: nobody relies on a partition
 // that never caught up, and its log start offset follows the source's anyway.
-func (p *partition) outOfRange(start, end int64) {
+func (p *partition) maySkipTo(start, end int64) bool {
 	switch {
 	case start <= p.position().Offset:
 		p.haltDiverged()
 	case p.syncedAt.IsZero() || start <= p.acceptedBelow:
-		p.skipTo = start
+		return true
 	default:
 		p.halt(metadata.StopOvertaken, end, "%v", &logcopy.DeletedError{From: p.end, LogStart: start})
 	}
+	return false
 }
 
 // fetched handles the result of a fetch that began at a time. It returns the chunk to import, if there is one.

@@ -32,21 +32,19 @@ func TestPositionOutsideTheSourceLog(t *testing.T) {
 		change     func(*partition)
 		start, end int64
 		stop       metadata.StopReason
-		skipTo     int64
 	}{
-		"truncated":             {func(*partition) {}, 0, 8, metadata.StopDiverged, 0},
-		"deleted":               {func(*partition) {}, 20, 30, metadata.StopOvertaken, 0},
-		"accepted":              {func(p *partition) { p.acceptedBelow = 20 }, 20, 30, "", 20},
-		"more than accepted":    {func(p *partition) { p.acceptedBelow = 19 }, 20, 30, metadata.StopOvertaken, 0},
-		"first copy":            {func(p *partition) { p.end, p.syncedAt = 0, time.Time{} }, 20, 30, "", 20},
-		"during the first copy": {func(p *partition) { p.syncedAt = time.Time{} }, 20, 30, "", 20},
-		"empty, but caught up":  {func(p *partition) { p.end = 0 }, 20, 30, metadata.StopOvertaken, 0},
+		"truncated":             {func(*partition) {}, 0, 8, metadata.StopDiverged},
+		"deleted":               {func(*partition) {}, 20, 30, metadata.StopOvertaken},
+		"accepted":              {func(p *partition) { p.acceptedBelow = 20 }, 20, 30, ""},
+		"more than accepted":    {func(p *partition) { p.acceptedBelow = 19 }, 20, 30, metadata.StopOvertaken},
+		"first copy":            {func(p *partition) { p.end, p.syncedAt = 0, time.Time{} }, 20, 30, ""},
+		"during the first copy": {func(p *partition) { p.syncedAt = time.Time{} }, 20, 30, ""},
+		"empty, but caught up":  {func(p *partition) { p.end = 0 }, 20, 30, metadata.StopOvertaken},
 	} {
 		p := following()
 		c.change(p)
-		p.outOfRange(c.start, c.end)
+		require.Equal(t, c.stop == "", p.maySkipTo(c.start, c.end), name)
 		require.Equal(t, c.stop, stopOf(p), name)
-		require.Equal(t, c.skipTo, p.skipTo, name)
 	}
 }
 
