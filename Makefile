@@ -265,6 +265,10 @@ mirror-kafka: build ## mirror a real Kafka that loses, deletes and compacts reco
 	$(KAFKA) install
 	$(LOOP) -run 'TestMirrorSource|TestMirrorCrossesHugeGaps' -parallel 4 -kafka "$(CURDIR)/$(KAFKA)"
 
+.PHONY: migrate
+migrate: build ## mirror a real Kafka under load and faults, promote, and move its clients and a Streams application (needs Java and Maven)
+	go run ./integration/tools -migrate -out .cache/migrate.md
+
 .PHONY: mixed
 mixed: build ## upgrade a cluster of each release node by node under load, with a rollback
 	$(LOOP) -run TestPreviousVersion
@@ -355,6 +359,10 @@ assignors: ## assign the partitions of large consumer groups with Kafka's assign
 bench-balance: build ## measure the planner with 10,000 partitions, and a client's p99 during a balance, on an idle machine
 	go test ./fsm/control -run '^$$' -bench BenchmarkBalancePlan
 	$(LOOP) -run TestLatencyDuringBalance
+
+.PHONY: bench-mirror
+bench-mirror: build ## copy a topic from Kafka with mirror run and with MirrorMaker 2 (BENCH="-mb 10000 -rounds 1 -replicas 1 -alone"; needs Java and Maven)
+	go run ./integration/tools -bench-mirror $(BENCH)
 
 .PHONY: slow-follower
 slow-follower: ROUNDS = 5

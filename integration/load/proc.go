@@ -42,8 +42,16 @@ func Resident(pid int) (int64, error) { return statusBytes(pid, "VmRSS") }
 // Anonymous returns the part of Resident that is not backed by files. The rest is mostly the binary, which processes share.
 func Anonymous(pid int) (int64, error) { return statusBytes(pid, "RssAnon") }
 
+// PeakResident returns the most that Resident has been since the process started its program.
+func PeakResident(pid int) (int64, error) { return statusBytes(pid, "VmHWM") }
+
 func statusBytes(pid int, field string) (int64, error) {
-	b, err := os.ReadFile(fmt.Sprintf("/proc/%d/status", pid))
+	return procBytes(fmt.Sprintf("/proc/%d/status", pid), field)
+}
+
+// procBytes reads a line such as "MemFree: 12 kB".
+func procBytes(file, field string) (int64, error) {
+	b, err := os.ReadFile(file)
 	if err != nil {
 		return 0, err
 	}
@@ -51,12 +59,12 @@ func statusBytes(pid int, field string) (int64, error) {
 		if rest, ok := strings.CutPrefix(line, field+":"); ok {
 			kb, err := strconv.ParseInt(strings.TrimSpace(strings.TrimSuffix(strings.TrimSpace(rest), "kB")), 10, 64)
 			if err != nil {
-				return 0, fmt.Errorf("/proc/%d/status: %w", pid, err)
+				return 0, fmt.Errorf("%s: %w", file, err)
 			}
 			return kb << 10, nil
 		}
 	}
-	return 0, fmt.Errorf("/proc/%d/status has no %s", pid, field)
+	return 0, fmt.Errorf("%s has no %s", file, field)
 }
 
 // ProcessesNaming returns the running processes whose command line contains a text, such as the path of a temporary directory.

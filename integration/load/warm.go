@@ -15,7 +15,7 @@ const warmShare = 85
 // WarmMemory fills the page cache with a file in dir. It must stay there while something is measured. On a virtual machine the first touch
 // of a page can cost more than everything that a log does with it, and would hide the rest. Pages that are free again may be cold again.
 func WarmMemory(dir string) (err error) {
-	memory, err := totalMemory()
+	memory, err := procBytes("/proc/meminfo", "MemTotal")
 	if err != nil {
 		return err
 	}
@@ -48,17 +48,4 @@ func WarmMemory(dir string) (err error) {
 		}
 	}
 	return nil
-}
-
-// totalMemory returns the memory of this machine in bytes.
-func totalMemory() (int64, error) {
-	b, err := os.ReadFile("/proc/meminfo")
-	if err != nil {
-		return 0, err
-	}
-	var kib int64
-	if _, err := fmt.Sscanf(string(b), "MemTotal: %d kB", &kib); err != nil {
-		return 0, fmt.Errorf("/proc/meminfo: %w", err)
-	}
-	return kib << 10, nil
 }

@@ -169,7 +169,7 @@ func (b *fixedRateBench) runTrial(ctx context.Context, c cluster, t trial) (resu
 		}
 	}
 	if !b.cold && t.round > 0 {
-		if err := fillFreeMemory(ctx, b.dir); err != nil {
+		if err := load.FillFreeMemory(ctx, b.dir); err != nil {
 			return result{}, err
 		}
 	}

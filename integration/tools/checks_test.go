@@ -4,6 +4,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 )
 
 func TestFindsLostCounts(t *testing.T) {
@@ -47,5 +48,27 @@ func TestExactlyOnceRejectsRepeatedOutput(t *testing.T) {
 	require.NoError(t, countedOnce(map[string][]int{"w": {1, 2, 3}}, written))
 	for _, steps := range [][]int{nil, {1, 2, 2, 3}, {1, 2, 3, 4}, {1, 3, 2}} {
 		require.Error(t, countedOnce(map[string][]int{"w": steps}, written), "%v", steps)
+	}
+}
+
+func TestFindsSkippedRepeatedAndMovedRecords(t *testing.T) {
+	at := func(offset int64, key string) *kgo.Record { return &kgo.Record{Offset: offset, Key: []byte(key)} }
+	a, b, a2 := at(0, "a"), at(1, "b"), at(3, "a")
+	want := topicRecords{1: {a, b, a2}}
+	for name, c := range map[string]struct {
+		got              []*kgo.Record
+		plain, compacted bool // whether it passes
+	}{
+		"equal":            {[]*kgo.Record{a, b, a2}, true, true},
+		"replaced is gone": {[]*kgo.Record{b, a2}, false, true},
+		"skipped":          {[]*kgo.Record{a, a2}, false, false},
+		"truncated":        {[]*kgo.Record{a, b}, false, false},
+		"repeated":         {[]*kgo.Record{a, b, b, a2}, false, false},
+		"last repeated":    {[]*kgo.Record{a, b, a2, a2}, false, false},
+		"moved":            {[]*kgo.Record{a, b, at(2, "a")}, false, false},
+		"aborted is shown": {[]*kgo.Record{a, b, at(2, "c"), a2}, false, false},
+	} {
+		require.Equal(t, c.plain, compareRecords(topicRecords{1: c.got}, want, false, describe) == nil, name)
+		require.Equal(t, c.compacted, compareRecords(topicRecords{1: c.got}, want, true, describe) == nil, name)
 	}
 }

@@ -5,6 +5,8 @@
 // There is one file for each program: its row in tools (tool.go), with what it needs of Maven Central or PyPI, and what it does. stage.go
 // has the nodes and the processes of one run. Programs that no registry has are played: registry.go, lag.go and consoles.go send their
 // requests.
+//
+// -migrate and -bench-mirror run cordwood mirror on the same stage instead: see migrate.go and mirror_bench.go.
 package main
 
 import (
@@ -24,6 +26,8 @@ type options struct {
 	binary, kafka, sources, cache, out string
 	only                               *regexp.Regexp
 	download, skipAbsent               bool
+	migrate, benchmark                 bool
+	bench                              mirrorBenchOptions
 }
 
 func main() {
@@ -36,6 +40,9 @@ func main() {
 	only := flag.String("only", "", "run only programs whose name matches this regular expression (eos: the exactly-once runs)")
 	flag.BoolVar(&opt.download, "download", false, "only download the programs")
 	flag.BoolVar(&opt.skipAbsent, "skip-absent", false, "do not fail for programs that are not installed")
+	flag.BoolVar(&opt.migrate, "migrate", false, "only migrate the clients of a real Kafka to Cordwood, with faults")
+	flag.BoolVar(&opt.benchmark, "bench-mirror", false, "only compare the throughput of cordwood mirror run and MirrorMaker 2")
+	opt.bench.register()
 	flag.Parse()
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	defer stop()
@@ -64,6 +71,12 @@ func (opt options) run(ctx context.Context) error {
 			return err
 		}
 		opt.cache = filepath.Join(dir, "cordwood-tools")
+	}
+	switch {
+	case opt.migrate:
+		return opt.table(ctx, []tool{migrate})
+	case opt.benchmark:
+		return opt.benchMirror(ctx)
 	}
 	var chosen []tool
 	for _, t := range tools {

@@ -43,9 +43,11 @@ type mirrored struct {
 }
 
 func (m *mirrored) run(ctx context.Context) (err error) {
-	if err := m.startKafka(ctx); err != nil {
+	old, err := m.startKafka(ctx, 1, "HEAP=400m")
+	if err != nil {
 		return err
 	}
+	m.old = old.seeds[0]
 	if m.source, err = kgo.NewClient(kgo.SeedBrokers(m.old), kgo.RecordPartitioner(kgo.ManualPartitioner())); err != nil {
 		return err
 	}
@@ -85,28 +87,6 @@ func (m *mirrored) run(ctx context.Context) (err error) {
 		return err
 	}
 	return inOrder(ctx, m.write, m.commit, m.copied, m.offsetsCopied)
-}
-
-// startKafka starts a real Kafka with one node.
-func (m *mirrored) startKafka(ctx context.Context) error {
-	var port int
-	for port == 0 || !harness.PortsFree(port, port+1) { // its controller uses the next port
-		ports, err := harness.FreePorts(1)
-		if err != nil {
-			return err
-		}
-		port = ports[0]
-	}
-	dir := filepath.Join(m.dir, "kafka")
-	m.old = "127.0.0.1:" + strconv.Itoa(port)
-	m.after = append(m.after, func() error {
-		ctx, cancel := context.WithTimeout(context.Background(), time.Minute)
-		defer cancel()
-		return run(ctx, m.kafka, "stop", dir)
-	})
-	ctx, cancel := context.WithTimeout(ctx, upLimit)
-	defer cancel()
-	return run(ctx, "env", "HEAP=400m", m.kafka, "start", dir, "1", strconv.Itoa(port))
 }
 
 func (m *mirrored) startMirror(name string) (*process, error) {

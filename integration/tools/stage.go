@@ -21,6 +21,7 @@ import (
 // stage is where one program runs: three nodes of its own, and a directory for all that it writes.
 type stage struct {
 	cluster   *harness.Cluster
+	binary    string // path of cordwood
 	seeds     string // addresses of the nodes, separated by commas
 	installed string // directory of what was downloaded
 	kafka     string // path of integration/kafka/kafka.sh
@@ -39,7 +40,7 @@ groups: { initial_rebalance_delay: 500ms }`
 
 // newStage starts the nodes. close must follow, also after an error.
 func newStage(ctx context.Context, binary, dir string) (*stage, error) {
-	s := &stage{dir: dir}
+	s := &stage{dir: dir, binary: binary}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return s, err
 	}
@@ -137,11 +138,15 @@ func (s *stage) createTopics(ctx context.Context, partitions int, topics ...stri
 
 // alter changes settings of a topic.
 func (s *stage) alter(ctx context.Context, topic string, settings map[string]string) error {
+	return alterTopic(ctx, kadm.NewClient(s.client), topic, settings)
+}
+
+func alterTopic(ctx context.Context, cluster *kadm.Client, topic string, settings map[string]string) error {
 	var changes []kadm.AlterConfig
 	for name, value := range settings {
 		changes = append(changes, kadm.AlterConfig{Name: name, Value: &value})
 	}
-	altered, err := kadm.NewClient(s.client).AlterTopicConfigs(ctx, changes, topic)
+	altered, err := cluster.AlterTopicConfigs(ctx, changes, topic)
 	if err == nil {
 		_, err = altered.On(topic, func(r *kadm.AlterConfigsResponse) error { return r.Err })
 	}

@@ -1,3 +1,4 @@
+import java.util.HashMap;
 import java.util.List;
 import java.util.Map;
 import org.apache.kafka.common.serialization.Serdes;
@@ -8,7 +9,10 @@ import org.apache.kafka.streams.kstream.Grouped;
 import org.apache.kafka.streams.kstream.Materialized;
 import org.apache.kafka.streams.kstream.Produced;
 
-/** Counts the words of the topic lines, and writes every step of a count to the topic counts. Arguments: seeds, directory. */
+/**
+ * Counts the words of the topic lines, and writes every step of a count to the topic counts. Arguments: seeds, directory, and any
+ * number of configs as KEY=VALUE.
+ */
 class WordCount {
   public static void main(String[] args) {
     var text = Serdes.String();
@@ -20,7 +24,7 @@ class WordCount {
         .toStream()
         .mapValues(String::valueOf)
         .to("counts", Produced.with(text, text));
-    var settings = new StreamsConfig(Map.ofEntries(
+    var settings = new HashMap<String, Object>(Map.ofEntries(
         Map.entry("application.id", "words"),
         Map.entry("bootstrap.servers", args[0]),
         Map.entry("processing.guarantee", Boolean.getBoolean("eos") ? "exactly_once_v2" : "at_least_once"),
@@ -32,6 +36,10 @@ class WordCount {
         Map.entry("repartition.purge.interval.ms", 2000),
         Map.entry("session.timeout.ms", 6000),
         Map.entry("heartbeat.interval.ms", 1000)));
-    new KafkaStreams(builder.build(), settings).start();
+    for (var config : List.of(args).subList(2, args.length)) {
+      var pair = config.split("=", 2);
+      settings.put(pair[0], pair[1]);
+    }
+    new KafkaStreams(builder.build(), new StreamsConfig(settings)).start();
   }
 }

@@ -1,4 +1,4 @@
-package main
+package load
 
 import (
 	"context"
@@ -6,10 +6,10 @@ import (
 	"os"
 )
 
-// fillFreeMemory turns free memory into page cache, for the reason given at load.WarmMemory. Deleting the data of a run frees memory, so
+// FillFreeMemory turns free memory into page cache, for the reason given at WarmMemory. Deleting the data of a run frees memory, so
 // every run needs this. It reads a sparse file, which takes no disk space and must stay in dir during the run.
-func fillFreeMemory(ctx context.Context, dir string) (err error) {
-	kib, err := procValue("/proc/meminfo", "MemFree:")
+func FillFreeMemory(ctx context.Context, dir string) (err error) {
+	free, err := procBytes("/proc/meminfo", "MemFree")
 	if err != nil {
 		return err
 	}
@@ -19,7 +19,7 @@ func fillFreeMemory(ctx context.Context, dir string) (err error) {
 	}
 	defer func() { err = errors.Join(err, f.Close()) }()
 	chunk := make([]byte, 256<<10)
-	chunks := kib << 10 / int64(len(chunk))
+	chunks := free / int64(len(chunk))
 	if err := f.Truncate(chunks * int64(len(chunk))); err != nil {
 		return err
 	}
