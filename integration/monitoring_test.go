@@ -96,7 +96,7 @@ func TestEveryAlertIsDocumentedAndHasARunbook(t *testing.T) {
 // The reasons are read from the source, so that a new one cannot be forgotten.
 func TestEveryHealthReasonHasARunbook(t *testing.T) {
 	found := 0
-	for _, name := range []string{"health.go", "node_health.go", "skew.go"} {
+	for _, name := range []string{"health.go", "node_health.go", "skew.go", "mirror_health.go"} {
 		file, err := parser.ParseFile(token.NewFileSet(), "../transport/client/"+name, nil, parser.ParseComments)
 		require.NoError(t, err)
 		for _, decl := range file.Decls {

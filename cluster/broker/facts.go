@@ -20,6 +20,7 @@ func (b *Broker) facts() dialect.NodeFacts {
 	f.Losses = b.history.recentLosses(image, b.wall())
 	f.Transactions = longTransactions(b.replicas.OldestTxns(), image, b.wall(), b.cfg.Transactions.TimeoutMax.Std())
 	f.WeakOffsets = b.weakOffsets(image)
+	f.Mirrors = b.mirrorFacts()
 	f.Logs = &dialect.LogSizes{}
 	for _, s := range b.replicas.States() {
 		f.Logs.Total, f.Logs.Largest = f.Logs.Total+s.Size, max(f.Logs.Largest, s.Size)

@@ -41,6 +41,13 @@ var nextCommands = map[string]string{
 
 	client.LeaderSkew: "cordwood cluster balance",
 	client.DiskSkew:   "cordwood cluster balance",
+
+	client.MirrorSilent:      "cordwood mirror status",
+	client.MirrorStopped:     "cordwood mirror status",
+	client.MirrorProblems:    "cordwood mirror status",
+	client.MirrorBehind:      "cordwood mirror status",
+	client.MirrorOffsetsHeld: "cordwood mirror status",
+	client.MirrorStranded:    "cordwood mirror status",
 }
 
 func viewHealth(h *client.Health) *healthView {

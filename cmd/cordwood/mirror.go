@@ -22,6 +22,7 @@ func newMirrorCommand(a *app) *cobra.Command {
 	return group("mirror", "Copy topics from Kafka or Cordwood at the same offsets, to migrate or as a standby", []string{"mirrors"},
 		newMirrorCreate(a),
 		newMirrorRun(a),
+		newMirrorStatus(a),
 		newMirrorVerify(a),
 		newMirrorPromote(a),
 		newMirrorFailover(a),

@@ -39,6 +39,9 @@ func writeTopic(w io.Writer, t *client.Topic, wide bool) {
 	fmt.Fprintf(w, "TOPIC %s   ID %s   COMMIT %s   MIN ACKS %s   PARTITIONS %d   REPLICAS %d   MIN ISR %s   CLEANUP %s\n",
 		t.Name, t.ID, commitText(t.Commit), dash(t.MinAcks), len(t.Partitions), replicas,
 		dash(t.Configs["min.insync.replicas"]), dash(t.Configs["cleanup.policy"]))
+	if t.ReadOnly != "" {
+		_, _ = fmt.Fprintln(w, "read-only: "+t.ReadOnly)
+	}
 	if wide {
 		for _, k := range sortedKeys(t.Configs) {
 			fmt.Fprintf(w, "  %s=%s\n", k, t.Configs[k])

@@ -36,8 +36,8 @@ func mirrorSamples() []Command {
 // topicACL parses "allow orders", or "deny ord*" for a prefix.
 func topicACL(text string) access.Rule {
 	permission, name, _ := strings.Cut(text, " ")
-	acl := access.Rule{Principal: "User:alice", Host: access.AnyHost, Operation: kmsg.ACLOperationRead, Permission: kmsg.ACLPermissionTypeAllow,
-		Kind: kmsg.ACLResourceTypeTopic, Name: name, Pattern: kmsg.ACLResourcePatternTypeLiteral}
+	acl := access.Rule{Principal: "User:alice", Host: access.AnyHost, Operation: kmsg.ACLOperationRead,
+		Permission: kmsg.ACLPermissionTypeAllow, Kind: kmsg.ACLResourceTypeTopic, Name: name, Pattern: kmsg.ACLResourcePatternTypeLiteral}
 	if permission == "deny" {
 		acl.Permission = kmsg.ACLPermissionTypeDeny
 	}
@@ -193,8 +193,8 @@ func TestMirrorUpdateIsAtomic(t *testing.T) {
 		{MirrorTopicUpdate{ID: topicID("b"), Partitions: []MirrorPartitionUpdate{{Partition: -1}}}, nil, ErrUnknownPartition},
 		{MirrorTopicUpdate{ID: topicID("new"), Source: "s"}, append(topicACLs("allow a"), access.Rule{}), ErrInvalidRequest},
 	} {
-		require.ErrorIs(t, w.update(UpdateMirror{Topics: []MirrorTopicUpdate{valid, c.topic}, ACLs: &c.acls, Report: &MirrorReport{CheckedAt: 1}}),
-			c.want)
+		u := UpdateMirror{Topics: []MirrorTopicUpdate{valid, c.topic}, ACLs: &c.acls, Report: &MirrorReport{CheckedAt: 1}}
+		require.ErrorIs(t, w.update(u), c.want)
 	}
 }
 

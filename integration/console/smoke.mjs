@@ -21,6 +21,7 @@ export const views = {
 	'replication.html': '.strip rect',
 	'metadata.html': '#voters .rowlink',
 	'compare.html': '#rules:has(canvas) tbody tr',
+	'mirrors.html': '#mirrors .say',
 	'audit.html': '#table .say, #table tbody tr',
 	'docs.html?page=disk-full': '#text h1',
 	'docs.html?page=runbooks#under-min-isr': '#under-min-isr',

@@ -40,6 +40,7 @@ type alertRun struct {
 	prometheus *monitoring.Prometheus
 	kit        *certstest.Kit
 	client     *kgo.Client
+	copier     *fakeCopier
 	fired      map[string]string // summaries by alert name, without the prefix Cordwood
 }
 
@@ -56,6 +57,7 @@ func TestAlertsAndDashboards(t *testing.T) {
 	r.prometheus.Scrape(mainJob, r.c)
 
 	r.healthy()
+	r.mirrorFaults()
 	r.hostAndClientFaults()
 	r.nodeFailures()
 	r.lostMajority()
@@ -126,6 +128,7 @@ func (r *alertRun) startCluster() {
 		Listeners: map[string]string{"secure": fmt.Sprintf("tls: { cert_file: %q, key_file: %q }", r.kit.Files.Cert, r.kit.Files.Key)},
 	})
 	r.client = r.newClient()
+	r.copier = startFakeCopier(t, r.c, "old")
 	topic(t, r.c, "orders", 6, "commit.durability=disk")
 	assigned(t, r.c, "single", [][]int{{3}})
 	assigned(t, r.c, "backlog", [][]int{{1, 2, 3}})
@@ -168,6 +171,20 @@ func (r *alertRun) healthy() {
 func (r *alertRun) failRequest() {
 	request(r.t, r.c.Node(1), 9, &kmsg.ProduceRequest{Acks: 1, TimeoutMillis: 1000,
 		Topics: []kmsg.ProduceRequestTopic{{Topic: "unknown", Partitions: []kmsg.ProduceRequestTopicPartition{{}}}}})
+}
+
+// mirrorFaults lets a copier report every kind of trouble and then die.
+func (r *alertRun) mirrorFaults() {
+	r.copier.troubled.Store(true)
+	for _, name := range []string{"MirrorStopped", "MirrorProblems", "MirrorBehind", "MirrorOffsetsHeld", "MirrorStranded"} {
+		r.fires(name, "mirror", "old")
+	}
+	r.copier.stop()
+	r.fires("MirrorSilent", "mirror", "old")
+	r.clears("MirrorSilent", "MirrorStopped", "MirrorStranded")
+	cordwood(r.t, r.c, []int{0}, "topic", "delete", "old-live", "old-done", "--yes")
+	cordwood(r.t, r.c, []int{0}, "mirror", "delete", "old")
+	r.clears()
 }
 
 // hostAndClientFaults injects faults that leave every node in the cluster.

@@ -131,6 +131,9 @@ func (c *Client) fillConfigs(ctx context.Context, topics []Topic) error {
 		if !ok {
 			continue
 		}
+		if topics[i].ReadOnly, err = readOnlyReason(&r.UnknownTags); err != nil {
+			return err
+		}
 		for _, cfg := range r.Configs {
 			if cfg.Value != nil && !cfg.IsSensitive {
 				topics[i].Configs[cfg.Name] = *cfg.Value

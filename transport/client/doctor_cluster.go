@@ -36,6 +36,12 @@ var healthFixes = map[string]string{
 	ClocksDiffer:       "synchronize the clocks with NTP",
 	LeaderSkew:         "run cordwood cluster balance",
 	DiskSkew:           "run cordwood cluster balance",
+	MirrorSilent:       "start cordwood mirror run NAME, or read in its log why it cannot report",
+	MirrorStopped:      "cordwood mirror status NAME says what to do for each partition",
+	MirrorProblems:     "remove the cause; the copier keeps retrying",
+	MirrorBehind:       "find the slow topics with cordwood mirror status NAME, and check the copier's --rate, CPU and network",
+	MirrorOffsetsHeld:  "resolve that partition's stop or lag, or end its open transaction on the source",
+	MirrorStranded:     "move the source's remaining producers to this cluster, and produce those records here",
 }
 
 var (

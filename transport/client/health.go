@@ -102,6 +102,7 @@ func (c *Client) HealthOf(ctx context.Context, v *View, facts []NodeFacts) (*Hea
 	h.addLosses(v.Topics, facts)
 	h.add(TopicsHidden, v.hiddenDetails(v.Nodes...)...)
 	h.addTransactions(facts)
+	h.addMirrors(v.Controller, facts)
 	h.addNodes(facts)
 	h.addSkew(v, facts)
 	return h, nil

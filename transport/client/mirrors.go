@@ -3,6 +3,7 @@ package client
 import (
 	"context"
 	"fmt"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -43,9 +44,41 @@ func (c *Client) Mirror(ctx context.Context, name string) (*MirrorState, error) 
 		return nil, err
 	}
 	if len(found) != 1 || found[0].Name != name {
-		return nil, &RefusedError{cause: kerr.ResourceNotFound, text: fmt.Sprintf("there is no mirror %q", name)}
+		return nil, noMirror(name)
 	}
 	return &found[0], nil
+}
+
+// MirrorSummaries summarizes one mirror, or all if name is empty. The errors are those of Mirror.
+func (c *Client) MirrorSummaries(ctx context.Context, name string) ([]metadata.MirrorSummary, error) {
+	found, err := fetchMirrors(ctx, c.Client, name, c.timeoutMillis())
+	if err != nil {
+		return nil, err
+	}
+	if name != "" && len(found) == 0 {
+		return nil, noMirror(name)
+	}
+	summaries := []metadata.MirrorSummary{}
+	for i := range found {
+		summaries = append(summaries, found[i].Summary(found[i].Now))
+	}
+	return summaries, nil
+}
+
+func noMirror(name string) error {
+	return &RefusedError{cause: kerr.ResourceNotFound, text: fmt.Sprintf("there is no mirror %q", name)}
+}
+
+// readOnlyReason explains why the topic of a DescribeConfigs response is read-only. It is empty for a writable one.
+func readOnlyReason(tags *kmsg.Tags) (string, error) {
+	state, err := dialect.ReadImportState(tags)
+	if state == nil || state.Promoted {
+		return "", err
+	}
+	if mirror, ok := strings.CutPrefix(state.Owner, metadata.MirrorOwner("")); ok {
+		return fmt.Sprintf("mirror %s copies it from another cluster; cordwood mirror promote %s makes it writable", mirror, mirror), nil
+	}
+	return "it belongs to an unfinished " + state.Owner + "; if that was interrupted, run it again or delete the topic", nil
 }
 
 func fetchMirrors(ctx context.Context, to kmsg.Requestor, name string, timeoutMillis int32) ([]MirrorState, error) {

@@ -25,7 +25,7 @@ const (
 	maxClockSkew    = 2 * time.Second // clocks may differ by this much
 )
 
-// finding is one thing that is wrong with a node.
+// finding is one thing that is wrong with a node or a mirror.
 type finding struct {
 	kind, detail string
 }

@@ -22,6 +22,12 @@ var runbooks = map[string]string{
 	ReplicaDamaged:     "replica-damaged.md",
 	DescriptorsLow:     "descriptors-low.md",
 	ClocksDiffer:       "clocks-differ.md",
+	MirrorSilent:       "mirror-status.md#silent-copier",
+	MirrorStopped:      "mirror-status.md#stopped-partitions",
+	MirrorProblems:     "mirror-status.md#copier-problems",
+	MirrorBehind:       "mirror-status.md#mirror-behind",
+	MirrorOffsetsHeld:  "mirror-status.md#group-offsets-held-back",
+	MirrorStranded:     "mirror-status.md#stranded-offsets",
 }
 
 // Runbook returns the page that says what to do about a reason, as a path in the repository that may end in #section; empty if there is

@@ -26,6 +26,7 @@ type Topic struct {
 	Configs    map[string]string `json:"configs"`            // effective configs
 	NoEffect   map[string]string `json:"noEffect,omitempty"` // by setting, why the topic's own value changes nothing
 	Partitions []Partition       `json:"partitions"`         // by number
+	ReadOnly   string            `json:"readOnly,omitempty"` // why clients cannot write to it
 
 	Internal bool `json:"-"`
 }

@@ -53,6 +53,7 @@ var routes = []route{
 	{get, "/v1/nodes/{node}", "One node", nil, nil, NodeDetail{}, serveNode},
 	{get, "/v1/replication", "Leader and ISR history of all partitions", nil, nil, Replication{}, serveReplication},
 	{get, "/v1/metadata", "Metadata quorum and connectivity between nodes", nil, nil, Metadata{}, serveMetadata},
+	{get, "/v1/mirrors", "All mirrors with their lag, stopped partitions and problems", nil, nil, mirrorList{}, serveMirrors},
 	{get, "/v1/audit", "Audit events", []param{{"since", "integer", "milliseconds since 1970"}},
 		nil, Audit{}, serveAudit},
 }

@@ -110,6 +110,7 @@ type Topic struct {
 	Promise    []string    `json:"promise"` // its durability and availability guarantees
 	Partitions []Partition `json:"partitions"`
 	Settings   []Setting   `json:"settings"`
+	ReadOnly   string      `json:"readOnly,omitempty"` // why clients cannot write to it
 }
 
 // Partition is one partition of a topic.
@@ -146,7 +147,7 @@ func serveTopic(q *apiRequest) (any, error) {
 		return nil, err
 	}
 	t := &topics[0]
-	out := &Topic{TopicRow: rowOf(t), Rate: q.opt.Meter.Now().Rates[t.Name],
+	out := &Topic{TopicRow: rowOf(t), Rate: q.opt.Meter.Now().Rates[t.Name], ReadOnly: t.ReadOnly,
 		Promise: []string{}, Partitions: []Partition{}, Settings: []Setting{}}
 	if t.Promise != nil {
 		out.Promise = t.Promise.Lines()

@@ -243,6 +243,8 @@ func countTitle(noun, what string) func(int) string {
 
 var balanceSteps = []Step{{"Preview the moves.", "cordwood cluster balance --dry-run"}, {"Start them.", "cordwood cluster balance"}}
 
+var mirrorSteps = []Step{{"Show the lag, and what blocks the mirror.", "cordwood mirror status -o wide"}}
+
 var advices = map[string]advice{
 	client.NoController: {levelCritical, func(int) string { return "No active controller" },
 		"The metadata quorum has no majority. Current leaders keep serving, but elections, metadata changes and transactions are unavailable.",
@@ -291,6 +293,19 @@ var advices = map[string]advice{
 		"Some nodes serve more than their share of the clients.", balanceSteps},
 	client.DiskSkew: {levelWarning, func(int) string { return "Data is unevenly distributed" },
 		"Some nodes will run out of disk space before the others.", balanceSteps},
+	client.MirrorSilent: {levelRisk, countTitle("mirror", "without a running copier"),
+		"Nothing is copied. A failover now would lose what the source has received since the last report.",
+		[]Step{{"Start the copier, or check its log.", "cordwood mirror run NAME"}}},
+	client.MirrorStopped: {levelRisk, countTitle("mirror", "with stopped partitions"),
+		"These partitions are not copied until an operator decides, and may hold back all group offsets.", mirrorSteps},
+	client.MirrorProblems: {levelWarning, countTitle("problem", "reported by a mirror's copier"),
+		"The copier keeps retrying. Until it succeeds, the copy is incomplete.", mirrorSteps},
+	client.MirrorBehind: {levelWarning, countTitle("mirror", "over 5 minutes behind"),
+		"A failover now would lose the records that are not copied yet.", mirrorSteps},
+	client.MirrorOffsetsHeld: {levelWarning, countTitle("mirror", "with outdated group offsets"),
+		"After a failover, consumers would repeat what they have read since.", mirrorSteps},
+	client.MirrorStranded: {levelWarning, countTitle("mirror", "whose source received records after promotion"),
+		"These records are not copied. Move their producers to this cluster.", mirrorSteps},
 }
 
 func (p *snapshot) reason(h *client.Reason, now *Now) Reason {
@@ -373,6 +388,8 @@ func (p *snapshot) atRisk() string {
 		return "Acknowledged records may already have been lost."
 	case p.hasReason(client.TopicsHidden):
 		return "Unknown for the topics that are hidden from you."
+	case p.hasReason(client.MirrorSilent), p.hasReason(client.MirrorStopped):
+		return "Records that a mirror has not copied, if its source fails."
 	case n.underReplicated > 0:
 		return "Nothing yet. " + plural(n.underReplicated, "partition") + isOrAre(n.underReplicated) + "under-replicated."
 	}

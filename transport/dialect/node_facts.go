@@ -1,5 +1,7 @@
 package dialect
 
+import "cordwood/fsm/metadata"
+
 // NodeFacts is the body of TagNodeFacts: process and disk status that Kafka's fields do not cover.
 type NodeFacts struct {
 	Now      int64            `json:"now"`                // the node's wall clock, Unix microseconds
@@ -17,6 +19,8 @@ type NodeFacts struct {
 	WeakOffsets  []string          `json:"weakOffsets,omitempty"`  // metadata.WeakSettings of __consumer_offsets, if transactions are in use
 
 	Logs *LogSizes `json:"logs,omitempty"` // absent from earlier releases
+
+	Mirrors []metadata.MirrorSummary `json:"mirrors,omitempty"` // only from the controller; without topics, and with one stop at most
 }
 
 // LogSizes summarizes the sizes of a node's replicas, in bytes.

@@ -198,3 +198,49 @@ groups:
         annotations:
           summary: "Partitions of {{ $labels.job }} in which an overdue transaction blocks consumers: {{ $value }}."
           runbook_url: http://localhost:8081/docs.html?page=transaction-stuck
+
+  # The aggregations keep these alerts firing when the controller moves. A silent copier explains a lag, so only that is reported.
+  - name: cordwood-mirrors
+    rules:
+      - alert: CordwoodMirrorSilent
+        expr: max by (job, namespace, mirror) (cordwood_mirror_report_age_seconds > 60)
+        for: 2m
+        labels: { severity: critical }
+        annotations:
+          summary: "The copier of mirror {{ $labels.mirror }} has not reported for {{ $value | humanizeDuration }}."
+          runbook_url: http://localhost:8081/docs.html?page=mirror-status#silent-copier
+      - alert: CordwoodMirrorStopped
+        expr: max by (job, namespace, mirror) (cordwood_mirror_stopped_partitions > 0)
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Partitions of mirror {{ $labels.mirror }} that wait for an operator: {{ $value }}."
+          runbook_url: http://localhost:8081/docs.html?page=mirror-status#stopped-partitions
+      - alert: CordwoodMirrorProblems
+        expr: max by (job, namespace, mirror) (cordwood_mirror_problems > 0 unless cordwood_mirror_report_age_seconds > 60)
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "Problems that the copier of mirror {{ $labels.mirror }} reports: {{ $value }}."
+          runbook_url: http://localhost:8081/docs.html?page=mirror-status#copier-problems
+      - alert: CordwoodMirrorBehind
+        expr: max by (job, namespace, mirror) (cordwood_mirror_lag_seconds > 300 unless cordwood_mirror_report_age_seconds > 60)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind its source."
+          runbook_url: http://localhost:8081/docs.html?page=mirror-status#mirror-behind
+      - alert: CordwoodMirrorOffsetsHeld
+        expr: max by (job, namespace, mirror) (cordwood_mirror_offsets_held_seconds > 300 unless cordwood_mirror_report_age_seconds > 60)
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "The group offsets of mirror {{ $labels.mirror }} have waited for {{ $value | humanizeDuration }}."
+          runbook_url: http://localhost:8081/docs.html?page=mirror-status#group-offsets-held-back
+      - alert: CordwoodMirrorStranded
+        expr: max by (job, namespace, mirror) (cordwood_mirror_stranded_offsets > 0)
+        for: 1m
+        labels: { severity: warning }
+        annotations:
+          summary: "Offsets that the source of mirror {{ $labels.mirror }} received after promotion: {{ $value }}."
+          runbook_url: http://localhost:8081/docs.html?page=mirror-status#stranded-offsets

@@ -46,6 +46,7 @@ var versions = map[kmsg.Key][2]int16{
 	kmsg.DescribeClientQuotas:  {0, 1}, kmsg.AlterClientQuotas: {0, 1}, kmsg.DescribeACLs: {1, 3},
 	kmsg.DescribeProducers: {0, 0}, kmsg.DescribeTransactions: {0, 0}, kmsg.ListTransactions: {0, 1},
 	kmsg.UnregisterBroker: {0, 0}, kmsg.UpdateFeatures: {0, 2}, kmsg.AlterPartitionAssignments: {0, 1}, kmsg.ElectLeaders: {0, 2},
+	kmsg.ListPartitionReassignments: {0, 0},
 }
 
 // Start listens on addr, such as 127.0.0.1:0 for any port, until the test ends.

@@ -9,12 +9,13 @@ import { nodes, node } from './pages/nodes.js';
 import { replication } from './pages/replication.js';
 import { metadata } from './pages/metadata.js';
 import { compare } from './pages/compare.js';
+import { mirrors } from './pages/mirrors.js';
 import { audit } from './pages/audit.js';
 import { docs } from './pages/docs.js';
 import { lab } from './pages/lab.js';
 
 const { page } = document.body.dataset;
-const all = { overview, health, topics, topic, groups, nodes, node, replication, metadata, compare, audit, docs, lab };
+const all = { overview, health, topics, topic, groups, nodes, node, replication, metadata, compare, mirrors, audit, docs, lab };
 open();
 shell(page);
 all[page]();

@@ -15,6 +15,7 @@ const diagnosticPages = [
 	['replication', 'replication.html', 'Replication'],
 	['metadata', 'metadata.html', 'Metadata'],
 	['compare', 'compare.html', 'Compare rules'],
+	['mirrors', 'mirrors.html', 'Mirrors'],
 	['audit', 'audit.html', 'Audit'],
 	...(lab ? [['lab', 'lab.html', 'Lab']] : []),
 ];

@@ -41,12 +41,13 @@ export async function topic() {
 	const meaning = () => {
 		const when = { quorum: 'once a majority of its replicas has it', isr: 'once every in-sync replica has it' }[topicInfo.rule] || 'once both commit rules are met';
 		setText($('#meaning'), `A record is acknowledged ${when}, ${topicInfo.durability === 'disk' ? 'on disk' : 'in memory'}.`);
+		setText($('#read-only'), `Read-only: ${topicInfo.readOnly}.`).hidden = !topicInfo.readOnly;
 	};
 	meaning();
 	const showSize = (size) => setText($('#size'), `Size ${orDash(size?.bytes, bytes)}, all replicas ${orDash(size?.replicated, bytes)}`);
 	poll('sizes', {}, ({ topics }) => showSize(topics[name]), { every: 5, failed: (e) => e && showSize() });
 	topicInfo.refresh = async () => {
-		Object.assign(topicInfo, await request(path));
+		Object.assign(topicInfo, { readOnly: '' }, await request(path));
 		meaning();
 		topicInfo.changed?.();
 	};

@@ -1,0 +1,135 @@
+package main
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cordwood/fsm/metadata"
+	"cordwood/transport/client"
+)
+
+func newMirrorStatus(a *app) *cobra.Command {
+	return a.shaped(&cobra.Command{Use: "status [NAME]", Aliases: []string{"list", "ls", "describe"},
+		Short: "Show the state and lag of mirrors",
+		Long: "Show the state and lag of all mirrors, or of one with its topics, and what needs attention. LAG counts offsets, as of the " +
+			"copier's last report. BEHIND is the time since the slowest partition had all of the source's records.",
+		Example: "  cordwood mirror status\n  cordwood mirror status old --watch", Args: takes(0, 1, "at most the name of a mirror"),
+		RunE: func(cmd *cobra.Command, args []string) error {
+			var name string
+			if len(args) > 0 {
+				name = args[0]
+			}
+			return a.showResult(cmd.Context(), &mirrorStatusView{}, func(ctx context.Context, c *client.Client) (view, error) {
+				mirrors, err := c.MirrorSummaries(ctx, name)
+				if err != nil {
+					return nil, err
+				}
+				return &mirrorStatusView{apiVersion, mirrors, name != ""}, nil
+			})
+		}}, &mirrorStatusView{})
+}
+
+type mirrorStatusView struct {
+	APIVersion string                   `json:"apiVersion"`
+	Mirrors    []metadata.MirrorSummary `json:"mirrors"`
+
+	withTopics bool
+}
+
+func (v *mirrorStatusView) names() (names []string) {
+	for i := range v.Mirrors {
+		names = append(names, v.Mirrors[i].Name)
+	}
+	return names
+}
+
+func (v *mirrorStatusView) table(w io.Writer, wide bool) {
+	_, _ = fmt.Fprintln(w, "MIRROR\tSTATE\tREAD-ONLY\tPROMOTED\tLAG\tBEHIND\tTIME LEFT\tOFFSETS AGE\tREPORTED\tSOURCE CLUSTER")
+	for i := range v.Mirrors {
+		m := &v.Mirrors[i]
+		left, reported := "-", "never"
+		if m.SecondsLeft > 0 {
+			left = roughSeconds(m.SecondsLeft)
+		}
+		if m.State != metadata.MirrorNotStarted {
+			reported = roughSeconds(m.ReportAgeSeconds) + " ago"
+		}
+		_, _ = fmt.Fprintf(w, "%s\t%s\t%d\t%d\t%s\t%s\t%s\t%s\t%s\n", m.Name, m.State, m.ReadOnlyTopics, m.PromotedTopics,
+			mirrorLagColumns(&m.MirrorLag), left, roughSeconds(m.OffsetsAgeSeconds), reported, m.SourceCluster)
+	}
+	for i := range v.Mirrors {
+		m := &v.Mirrors[i]
+		if (v.withTopics || wide) && len(m.Topics) > 0 {
+			writeMirrorTopics(w, m)
+		}
+		for n, note := range mirrorNotes(m, wide) {
+			if n == 0 {
+				_, _ = fmt.Fprintf(w, "\nmirror %s:\n", m.Name)
+			}
+			_, _ = fmt.Fprintln(w, "  "+note)
+		}
+	}
+}
+
+func writeMirrorTopics(w io.Writer, m *metadata.MirrorSummary) {
+	_, _ = fmt.Fprintln(w, "\nMIRROR\tTOPIC\tSOURCE TOPIC\tSTATE\tLAG\tBEHIND\tCAUGHT UP\tSTOPPED\tSTRANDED")
+	for i := range m.Topics {
+		t := &m.Topics[i]
+		counts := fmt.Sprintf("%d/%d\t%d\t-", t.Partitions-t.InitialPartitions, t.Partitions, t.StoppedPartitions)
+		if t.State == metadata.MirrorPromoted {
+			counts = fmt.Sprintf("-\t-\t%d", t.StrandedOffsets)
+		}
+		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\t%s\n", m.Name, t.Name, t.Source, t.State, mirrorLagColumns(&t.MirrorLag), counts)
+	}
+}
+
+// mirrorLagColumns returns the columns LAG and BEHIND. A time would understate the lag while a partition has never caught up.
+func mirrorLagColumns(l *metadata.MirrorLag) string {
+	switch {
+	case l.Partitions == 0:
+		return "-\t-"
+	case l.InitialPartitions > 0:
+		return fmt.Sprintf("%d\t-", l.LagOffsets)
+	}
+	return fmt.Sprintf("%d\t%s", l.LagOffsets, roughSeconds(l.LagSeconds))
+}
+
+// mirrorNotes returns what needs attention, one line each.
+func mirrorNotes(m *metadata.MirrorSummary, wide bool) (notes []string) {
+	note := func(format string, args ...any) { notes = append(notes, fmt.Sprintf(format, args...)) }
+	if m.CopierSilent || m.State == metadata.MirrorNotStarted {
+		note("no copier is reporting: start one with cordwood mirror run %s", m.Name)
+	}
+	for i, s := range m.Stops {
+		if i == detailsShown && !wide {
+			note("and %d more (-o wide)", len(m.Stops)-i)
+			break
+		}
+		note("%s/%d has stopped (%s): %s", s.Topic, s.Partition, s.Reason, s.Detail)
+		if last := i+1 == len(m.Stops) || i+1 == detailsShown && !wide; last || m.Stops[i+1].Fix != s.Fix {
+			note("  → %s", s.Fix)
+		}
+	}
+	if m.OffsetsHeldBy != "" {
+		note("newer group offsets wait for %s", m.OffsetsHeldBy)
+	}
+	for _, problem := range m.Problems {
+		note("problem: %s", problem)
+	}
+	if m.StrandedOffsets > 0 {
+		note("the source has received %s since promotion: move its producers to this cluster", count(int(m.StrandedOffsets), "offset"))
+	}
+	return notes
+}
+
+// roughSeconds formats a duration; below 0 it is unknown.
+func roughSeconds(seconds int64) string {
+	if seconds < 0 {
+		return "-"
+	}
+	return client.Roughly(time.Duration(seconds) * time.Second)
+}
