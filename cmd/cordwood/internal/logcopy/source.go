@@ -1,12 +1,15 @@
 package logcopy
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"fmt"
 	"slices"
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"golang.org/x/sync/errgroup"
 
@@ -102,25 +105,25 @@ type Offsets [][]int64
 
 // LogStarts returns the log start offsets of topics.
 func (c *Conn) LogStarts(ctx context.Context, topics []Topic) (Offsets, error) {
-	return listOffsets(ctx, c.Client, topics, client.First)
+	return c.allOffsets(ctx, c.Client, topics, client.First)
 }
 
 // StableEnds returns high watermarks below which every transaction that committed before the call is complete. A transaction's markers
 // follow its commit, so it first waits until the last stable offsets have reached the high watermarks of now.
 func (c *Conn) StableEnds(ctx context.Context, topics []Topic, wait time.Duration) (Offsets, error) {
-	ends, err := listOffsets(ctx, c.Client, topics, client.End)
+	ends, err := c.allOffsets(ctx, c.Client, topics, client.End)
 	if err != nil {
 		return nil, err
 	}
 	for deadline := time.Now().Add(wait); ; {
-		stable, err := listOffsets(ctx, c.WithStableOffsets(), topics, client.End)
+		stable, err := c.allOffsets(ctx, c.WithStableOffsets(), topics, client.End)
 		if err != nil {
 			return nil, err
 		}
 		p, offset, blocked := firstBelow(topics, stable, ends)
 		switch {
 		case !blocked:
-			return listOffsets(ctx, c.Client, topics, client.End)
+			return c.allOffsets(ctx, c.Client, topics, client.End)
 		case time.Now().After(deadline):
 			return nil, fmt.Errorf("%s: the transaction that began at offset %d is still open after %s", p, offset, wait)
 		case !client.Pause(ctx, retryInterval):
@@ -140,7 +143,8 @@ func firstBelow(topics []Topic, offsets, bounds Offsets) (p Partition, offset in
 	return p, 0, false
 }
 
-func listOffsets(ctx context.Context, c *client.Client, topics []Topic, at int64) (Offsets, error) {
+// allOffsets lists offsets through a client that has the wanted isolation level.
+func (c *Conn) allOffsets(ctx context.Context, through *client.Client, topics []Topic, at int64) (Offsets, error) {
 	all := make(Offsets, len(topics))
 	requests, ctx := errgroup.WithContext(ctx)
 	requests.SetLimit(concurrentRequests)
@@ -150,11 +154,18 @@ func listOffsets(ctx context.Context, c *client.Client, topics []Topic, at int64
 			for n := range numbers {
 				numbers[n] = int32(n)
 			}
-			offsets, err := c.AllOffsets(ctx, t.Name, numbers, at)
+			var offsets map[int32]int64
+			var gone error
+			err := c.Retry(ctx, func(ctx context.Context) (err error) {
+				if offsets, err = through.AllOffsets(ctx, t.Name, numbers, at); errors.Is(err, kerr.UnknownTopicOrPartition) {
+					gone, err = err, nil // AllOffsets has waited long enough for that
+				}
+				return err
+			})
 			for _, n := range numbers {
 				all[i] = append(all[i], offsets[n])
 			}
-			return err
+			return cmp.Or(err, gone)
 		})
 	}
 	return all, requests.Wait()
