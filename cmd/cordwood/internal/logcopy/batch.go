@@ -80,8 +80,8 @@ func (c *Conn) cacheLeaders(t *kmsg.MetadataResponseTopic) {
 	}
 }
 
-// batch holds the items of one request.
-type batch[T batchItem] struct {
+// leaderItems holds the items of one request.
+type leaderItems[T batchItem] struct {
 	to     kmsg.Requestor
 	topics []string // in the order of their first items
 	items  map[string][]T
@@ -89,7 +89,7 @@ type batch[T batchItem] struct {
 	index  map[Partition]T // without topic ids
 }
 
-func (b *batch[T]) add(x T) {
+func (b *leaderItems[T]) add(x T) {
 	p := x.item().Partition
 	if b.items[p.Topic] == nil {
 		b.topics, b.names[p.TopicID] = append(b.topics, p.Topic), p.Topic
@@ -98,7 +98,7 @@ func (b *batch[T]) add(x T) {
 }
 
 // byTopic yields the items of each topic, with the partition of the first.
-func (b *batch[T]) byTopic() iter.Seq2[Partition, []T] {
+func (b *leaderItems[T]) byTopic() iter.Seq2[Partition, []T] {
 	return func(yield func(Partition, []T) bool) {
 		for _, name := range b.topics {
 			if !yield(b.items[name][0].item().Partition, b.items[name]) {
@@ -109,7 +109,7 @@ func (b *batch[T]) byTopic() iter.Seq2[Partition, []T] {
 }
 
 // result sets the error of the item that a response names, by topic name or else by id, and returns it.
-func (b *batch[T]) result(topic string, id record.TopicID, number int32, err error) (x T, found bool) {
+func (b *leaderItems[T]) result(topic string, id record.TopicID, number int32, err error) (x T, found bool) {
 	if topic == "" {
 		topic = b.names[id]
 	}
@@ -120,8 +120,8 @@ func (b *batch[T]) result(topic string, id record.TopicID, number int32, err err
 }
 
 // atLeaders calls request for each leader's items, concurrently. Its error becomes that of all its items.
-func atLeaders[T batchItem](ctx context.Context, c *Conn, items []T, request func(context.Context, *batch[T]) error) {
-	batches := map[int32]*batch[T]{}
+func atLeaders[T batchItem](ctx context.Context, c *Conn, items []T, request func(context.Context, *leaderItems[T]) error) {
+	batches := map[int32]*leaderItems[T]{}
 	for _, x := range items {
 		i := x.item()
 		node, epoch, known := c.Leader(i.Partition)
@@ -130,7 +130,7 @@ func atLeaders[T batchItem](ctx context.Context, c *Conn, items []T, request fun
 			continue
 		}
 		if batches[node] == nil {
-			batches[node] = &batch[T]{
+			batches[node] = &leaderItems[T]{
 				to: c.Broker(int(node)), items: map[string][]T{}, names: map[record.TopicID]string{}, index: map[Partition]T{},
 			}
 		}

@@ -41,7 +41,7 @@ func (c *Conn) ListOffsets(ctx context.Context, partitions []Partition, bound Bo
 	if bound == LogStart {
 		timestamp = client.First
 	}
-	atLeaders(ctx, c, items, func(ctx context.Context, b *batch[*Listed]) error {
+	atLeaders(ctx, c, items, func(ctx context.Context, b *leaderItems[*Listed]) error {
 		req := kmsg.NewPtrListOffsetsRequest()
 		if req.ReplicaID = -1; bound == LastStable {
 			req.IsolationLevel = 1
@@ -86,7 +86,7 @@ func (e *EpochEnd) Covers(offset int64) bool { return e.End.Epoch == e.Epoch && 
 
 // EpochEnds looks up where leader epochs end (KIP-320). It is a batched call.
 func (c *Conn) EpochEnds(ctx context.Context, items []*EpochEnd) {
-	atLeaders(ctx, c, items, func(ctx context.Context, b *batch[*EpochEnd]) error {
+	atLeaders(ctx, c, items, func(ctx context.Context, b *leaderItems[*EpochEnd]) error {
 		req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 		req.ReplicaID = -1
 		for first, items := range b.byTopic() {
@@ -125,7 +125,7 @@ type Fetched struct {
 // Fetch reads up to maxBytes from each leader as a read_uncommitted consumer, preferring the first items. It is a batched call. Errors
 // include kerr.OffsetOutOfRange, ErrDiverged and ErrUnreadable.
 func (c *Conn) Fetch(ctx context.Context, items []*Fetched, maxBytes int32, maxWait time.Duration) {
-	atLeaders(ctx, c, items, func(ctx context.Context, b *batch[*Fetched]) error {
+	atLeaders(ctx, c, items, func(ctx context.Context, b *leaderItems[*Fetched]) error {
 		req := kmsg.NewPtrFetchRequest()
 		req.ReplicaID, req.SessionEpoch = -1, -1
 		req.MinBytes, req.MaxBytes, req.MaxWaitMillis = 1, maxBytes, int32(maxWait.Milliseconds())

@@ -48,7 +48,7 @@ func (c *Conn) Import(ctx context.Context, items []*Imported) {
 	}
 }
 
-func (c *Conn) produce(ctx context.Context, b *batch[*Imported]) error {
+func (c *Conn) produce(ctx context.Context, b *leaderItems[*Imported]) error {
 	req := kmsg.NewPtrProduceRequest()
 	req.Acks, req.TimeoutMillis = partition.AcksAll, c.requestTimeoutMillis()
 	for first, items := range b.byTopic() {
