@@ -169,7 +169,7 @@ var errorNotes = map[string]errorNote{
 		"Nothing was changed; the message explains why."},
 	"POLICY_VIOLATION": {exitRefused,
 		"A cluster policy forbids it.",
-		"The message names the policy."},
+		"The message names the policy. A producer gets it while a mirror or a restore keeps the topic read-only."},
 	"OUT_OF_ORDER_SEQUENCE_NUMBER": {exitOther,
 		"An idempotent producer's batch does not follow the one before it. Nothing was appended.",
 		"An earlier batch was lost on the way; clients start a new epoch or report it."},

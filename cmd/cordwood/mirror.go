@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -63,7 +64,10 @@ func newMirrorRun(a *app) *cobra.Command {
 				return err
 			}
 			opt.Log = func(format string, args ...any) {
-				a.note("%s %s", time.Now().UTC().Format(time.RFC3339), fmt.Sprintf(format, args...))
+				_, _ = fmt.Fprintln(a.err, time.Now().UTC().Format(time.RFC3339), visible(fmt.Sprintf(format, args...)))
+			}
+			if opt.Progress = opt.Log; a.quiet {
+				opt.Progress = func(string, ...any) {}
 			}
 			err = a.showOnce(cmd.Context(), func(ctx context.Context) (view, error) {
 				return a.withLink(ctx, &source, args[0], func(l *mirror.Link) (view, error) { return nil, l.Run(ctx, opt) })
@@ -90,13 +94,14 @@ func (v *mirrorChangeView) table(w io.Writer, _ bool) {
 }
 func (v *mirrorChangeView) names() []string { return []string{v.Name} }
 
-func (a *app) changeMirror(ctx context.Context, name string, q client.MirrorRequest, result string) error {
+// changeMirror sends a request. result describes its effect, given the state before it.
+func (a *app) changeMirror(ctx context.Context, name string, q client.MirrorRequest, result func(*client.MirrorState) string) error {
 	return a.showOnce(ctx, func(ctx context.Context) (view, error) {
 		return a.withTarget(ctx, name, func(l *mirror.Link) (view, error) {
 			if _, err := l.Change(ctx, q); err != nil {
 				return nil, err
 			}
-			return &mirrorChangeView{apiVersion, name, result}, nil
+			return &mirrorChangeView{apiVersion, name, result(l.State)}, nil
 		})
 	})
 }
@@ -109,7 +114,13 @@ func newMirrorResume(a *app) *cobra.Command {
 		Example: "  cordwood mirror resume old orders --accept-loss", Args: takes(2, 2, "the name of a mirror, and a topic"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			resume.Name, resume.Topic, resume.Request = args[0], args[1], mirror.NewRequestID()
-			return a.changeMirror(cmd.Context(), args[0], client.MirrorRequest{Resume: resume}, "resumed "+args[1])
+			return a.changeMirror(cmd.Context(), args[0], client.MirrorRequest{Resume: resume}, func(before *client.MirrorState) string {
+				stopped := func(p metadata.MirrorPartition) bool { return p.Stop != nil }
+				if t := before.Topics[args[1]]; t != nil && !slices.ContainsFunc(t.Partitions, stopped) {
+					return args[1] + " was not stopped"
+				}
+				return "resumed " + args[1]
+			})
 		}}, &mirrorChangeView{})
 	cmd.Flags().BoolVar(&resume.AcceptLoss, "accept-loss", false, "Skip the records, tombstones or markers that the source no longer has")
 	return cmd
@@ -121,6 +132,6 @@ func newMirrorDelete(a *app) *cobra.Command {
 		Example: "  cordwood mirror delete old", Args: takes(1, 1, "the name of a mirror"),
 		RunE: func(cmd *cobra.Command, args []string) error {
 			q := client.MirrorRequest{Delete: &metadata.DeleteMirror{Name: args[0], Request: mirror.NewRequestID()}}
-			return a.changeMirror(cmd.Context(), args[0], q, "deleted")
+			return a.changeMirror(cmd.Context(), args[0], q, func(*client.MirrorState) string { return "deleted" })
 		}}, &mirrorChangeView{})
 }

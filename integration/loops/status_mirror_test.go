@@ -49,7 +49,7 @@ func startFakeCopier(t *testing.T, c *harness.Cluster, name string) *fakeCopier 
 	require.NoError(t, f.report(t.Context()))
 	promote := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	dialect.SetImportChange(&promote.UnknownTags, dialect.ImportChange{Topics: []metadata.ImportRef{{Topic: f.done, Epoch: 1}}, Promote: true})
-	resp, err := promote.RequestWith(t.Context(), admin.Broker(int(c.Nodes[0].ID)))
+	resp, err := promote.RequestWith(t.Context(), admin.Broker(c.Nodes[0].ID))
 	require.NoError(t, err)
 	result, err := dialect.ReadImportResult(&resp.UnknownTags)
 	require.NoError(t, err)

@@ -14,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cordwood/fsm/metadata"
 	"cordwood/integration/load"
 	"cordwood/transport/client"
 )
@@ -38,7 +37,7 @@ const (
 	plainTopic, compactedTopic, compressedTopic, transactionalTopic = "plain", "compacted", "compressed", "transactional"
 
 	// WordCount.java determines these names.
-	streamsGroup, repartitionTopic = "words", "words-counts-repartition"
+	streamsGroup = "words"
 )
 
 // consumedTopics each have a consumer group of the same name.
@@ -71,7 +70,7 @@ type migration struct {
 	topics         []string // of the source, with those of Streams
 
 	copier, streams *process
-	kills, resumes  int // of the copier; of the repartition topic
+	kills           int // of the copier
 
 	*history
 	producers, consumers *workers
@@ -260,28 +259,21 @@ func (m *migration) advances(ctx context.Context) error {
 	})
 }
 
-// supervise acts as the operator. Streams deletes the records of its repartition topic once it has processed them, which can overtake
-// the copier and loses nothing. Any other stop fails the run.
+// supervise fails the run if a partition has stopped.
 func (m *migration) supervise(ctx context.Context) error {
 	state, err := m.mirrors.Mirror(ctx, mirrorName)
 	if err != nil {
 		return err
 	}
-	overtaken := false
 	for name, topic := range state.Topics {
 		for n, p := range topic.Partitions {
-			if p.Stop != nil && (name != repartitionTopic || p.Stop.Reason != metadata.StopOvertaken) {
+			if p.Stop != nil {
 				m.fail(fmt.Errorf("%s/%d has stopped as %s: %s", name, n, p.Stop.Reason, p.Stop.Detail))
 				return ctx.Err()
 			}
-			overtaken = overtaken || p.Stop != nil
 		}
 	}
-	if !overtaken {
-		return nil
-	}
-	m.resumes++
-	return run(ctx, m.binary, "-b", m.seeds, "mirror", "resume", mirrorName, repartitionTopic, "--accept-loss")
+	return nil
 }
 
 // stopClients leaves every group in the middle of its input, and Streams in the middle of a transaction.
@@ -316,7 +308,7 @@ func (m *migration) promote(ctx context.Context) error {
 	if err := m.mirror(ctx, "promote", "--settle", "2s"); err != nil {
 		return err
 	}
-	m.note("%d kills of the copier, %d resumes of the repartition topic", m.kills, m.resumes)
+	m.note("%d kills of the copier", m.kills)
 	return errors.Join(m.copier.fault(), m.copier.end(syscall.SIGTERM), m.copier.err)
 }
 

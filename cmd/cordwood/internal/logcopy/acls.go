@@ -37,7 +37,8 @@ func (c *Conn) CheckEnforcesACLs(ctx context.Context) error {
 //
 // It never returns an ALLOW without the DENYs that limit it. A prefixed or wildcard DENY would reach other resources of the target and
 // miss a renamed topic, so it is narrowed to the copied ones.
-func (s ACLScope) Select(acls []access.Rule, topics map[string]string, groups []string) (selected []access.Rule, omitted []string, _ error) {
+func (s ACLScope) Select(acls []access.Rule, topics map[string]string, groups []string) (_ []access.Rule, omitted []string, _ error) {
+	var selected []access.Rule
 	names := map[kmsg.ACLResourceType]map[string]string{kmsg.ACLResourceTypeTopic: topics, kmsg.ACLResourceTypeGroup: {}}
 	for _, group := range groups {
 		names[kmsg.ACLResourceTypeGroup][group] = group

@@ -78,6 +78,14 @@ func (c *Conn) ClusterID(ctx context.Context) (id string, err error) {
 	return id, err
 }
 
+// Deleted reports whether a topic certainly does not exist. A list of all topics also omits those that ACLs hide.
+func (c *Conn) Deleted(ctx context.Context, name string) bool {
+	ctx, cancel := context.WithTimeout(ctx, goneAfter)
+	defer cancel()
+	_, err := c.topicMetadata(ctx, name)
+	return errors.Is(err, kerr.UnknownTopicOrPartition)
+}
+
 // describeTopics calls each with the DescribeConfigs result of every topic; again after a retriable error.
 func (c *Conn) describeTopics(ctx context.Context, names []string, each func(*kmsg.DescribeConfigsResponseResource) error) error {
 	for names := range slices.Chunk(names, namesPerRequest) {

@@ -33,7 +33,8 @@ var errDeleted = errors.New("the mirror was deleted")
 type RunOptions struct {
 	Interval time.Duration // between rounds
 	Rate     int64         // bytes per second; 0: no limit
-	Log      func(format string, args ...any)
+	// Log gets events and problems, Progress the lag.
+	Log, Progress func(format string, args ...any)
 }
 
 // copier is one run of a mirror. Link.State and the fields below "the round's" belong to the goroutine of Run.
@@ -104,7 +105,7 @@ type findings struct {
 
 func (f *findings) add(errs ...error) {
 	for _, err := range errs {
-		if err != nil {
+		if err != nil && !errors.Is(err, kerr.ProducerFenced) { // by a promotion or a takeover, which the next round sees
 			f.problems = append(f.problems, err)
 		}
 	}

@@ -87,9 +87,13 @@ func (l *Link) Create(ctx context.Context, opt CreateOptions) (*Plan, error) {
 			return nil, err
 		}
 	}
-	l.State.Spec = opt.Spec
 	c := &checker{Link: l, plan: Plan{Name: l.Name, ClusterID: opt.Spec.ClusterID, Topics: []PlannedTopic{}, Warnings: []string{},
 		Problems: []string{}}}
+	if old, rule := &l.State.Spec, metadata.SettingCommitRule; len(l.State.Topics) > 0 && (old.Replication != opt.Spec.Replication ||
+		old.Configs[rule] != opt.Spec.Configs[rule] || !maps.Equal(old.Rename, opt.Spec.Rename)) {
+		c.warn("the topics that are already mirrored keep their names, replication factors and commit rules")
+	}
+	l.State.Spec = opt.Spec
 	if err := c.check(ctx, opt.User); err != nil {
 		return nil, err
 	}

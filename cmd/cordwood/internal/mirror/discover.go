@@ -23,7 +23,8 @@ func (c *copier) discover(ctx context.Context, source map[string]logcopy.Topic, 
 		stored := c.State.Topics[name]
 		now, exists := source[stored.Source]
 		recreated := exists && now.ID != stored.SourceID
-		if gone := c.noteMissing(name, !exists || recreated, recreated); recreated || !exists && !gone {
+		gone := c.noteMissing(name, !exists || recreated, recreated)
+		if recreated || !exists && (!gone || found.unmirrored == "" && !c.Source.Deleted(ctx, stored.Source)) {
 			found.unmirrored = cmp.Or(found.unmirrored, name)
 		}
 		if !exists || recreated || int(now.Partitions) <= len(stored.Partitions) {

@@ -27,9 +27,10 @@ type topic struct {
 	partitions []*partition
 	closed     bool // promoted or deleted
 
-	configured      bool // the next two are known
+	configured      bool // the next three are known
 	compacted       bool
 	deleteRetention time.Duration
+	repartition     bool // of Kafka Streams, which deletes its records as soon as it has processed them
 
 	missingSince time.Time // from the source
 }
@@ -123,12 +124,13 @@ func (p *partition) position() logcopy.Position {
 // stops the partition.
 //
 // A first copy begins at the segment that retention deletes next, so it is often overtaken. That is no loss: nobody relies on a partition
-// that never caught up, and its log start offset follows the source's anyway.
+// that never caught up, and its log start offset follows the source's anyway. Nor does anybody read again what Streams has
+// deleted from a repartition topic.
 func (p *partition) maySkipTo(start, end int64) bool {
 	switch {
 	case start <= p.position().Offset:
 		p.haltDiverged()
-	case p.syncedAt.IsZero() || start <= p.acceptedBelow:
+	case p.syncedAt.IsZero() || p.topic.repartition || start <= p.acceptedBelow:
 		return true
 	default:
 		p.halt(metadata.StopOvertaken, end, "%v", &logcopy.DeletedError{From: p.end, LogStart: start})

@@ -28,6 +28,11 @@ func stopOf(p *partition) metadata.StopReason {
 }
 
 func TestPositionOutsideTheSourceLog(t *testing.T) {
+	configured := func(name, retention string) func(*partition) {
+		return func(p *partition) {
+			p.topic.configure(name, map[string]string{"retention.ms": retention, "retention.bytes": "-1"})
+		}
+	}
 	for name, c := range map[string]struct {
 		change     func(*partition)
 		start, end int64
@@ -37,6 +42,9 @@ func TestPositionOutsideTheSourceLog(t *testing.T) {
 		"deleted":               {func(*partition) {}, 20, 30, metadata.StopOvertaken},
 		"accepted":              {func(p *partition) { p.acceptedBelow = 20 }, 20, 30, ""},
 		"more than accepted":    {func(p *partition) { p.acceptedBelow = 19 }, 20, 30, metadata.StopOvertaken},
+		"repartition":           {configured("app-counts-repartition", "-1"), 20, 30, ""},
+		"repartition, expired":  {configured("app-counts-repartition", "1000"), 20, 30, metadata.StopOvertaken},
+		"other name":            {configured("orders", "-1"), 20, 30, metadata.StopOvertaken},
 		"first copy":            {func(p *partition) { p.end, p.syncedAt = 0, time.Time{} }, 20, 30, ""},
 		"during the first copy": {func(p *partition) { p.syncedAt = time.Time{} }, 20, 30, ""},
 		"empty, but caught up":  {func(p *partition) { p.end = 0 }, 20, 30, metadata.StopOvertaken},

@@ -129,7 +129,8 @@ func (l *Link) finishCopy(ctx context.Context, settled *inspection) (warnings []
 	if err != nil {
 		return nil, err
 	}
-	err = errors.Join(l.copyACLs(ctx, l.State.Epoch, groupsOf(settled.offsets)), l.copyQuotas(ctx), l.raiseLogStarts(ctx, settled.logStarts(l)))
+	err = errors.Join(l.copyACLs(ctx, l.State.Epoch, groupsOf(settled.offsets)), l.copyQuotas(ctx),
+		l.raiseLogStarts(ctx, settled.logStarts(l)))
 	if err != nil {
 		return nil, err
 	}

@@ -8,6 +8,7 @@ import (
 	"math"
 	"slices"
 	"strconv"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -42,7 +43,8 @@ func (c *copier) configure(ctx context.Context, source map[string]logcopy.Topic,
 			// A new topic's DENYs must exist before it has records to protect.
 			t := c.topics[name]
 			if accessErr == nil || slices.ContainsFunc(t.partitions, func(p *partition) bool { return !p.firstImport.IsZero() }) {
-				t.configure(configs[c.State.Topics[name].Source].Values)
+				source := c.State.Topics[name].Source
+				t.configure(source, configs[source].Values)
 			}
 		}
 		c.mu.Unlock()
@@ -50,14 +52,17 @@ func (c *copier) configure(ctx context.Context, source map[string]logcopy.Topic,
 	found.add(c.unsettled...)
 }
 
-// configure takes the source's configs; nil if they are unknown.
-func (t *topic) configure(source map[string]string) {
+// configure takes the source's name and configs; nil if they are unknown.
+func (t *topic) configure(name string, source map[string]string) {
 	if source == nil {
 		return
 	}
 	ms, _ := strconv.ParseInt(source[metadata.SettingDeleteRetentionMS], 10, 64) // 0, the strictest, if the source does not say
 	t.configured, t.deleteRetention = true, time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond)))*time.Millisecond
 	t.compacted = slices.Contains(metadata.SplitList(source[metadata.SettingCleanupPolicy]), "compact")
+	// Without retention, only DeleteRecords moves its log start offset.
+	t.repartition = strings.HasSuffix(name, "-repartition") && source[metadata.SettingRetentionMS] == "-1" &&
+		source[metadata.SettingRetentionBytes] == "-1"
 }
 
 // copyConfigs gives read-only topics the effective configs of their sources, which it returns by source name. failed has the errors of
@@ -77,7 +82,8 @@ func (l *Link) copyConfigs(ctx context.Context, names []string) (source map[stri
 	for i, name := range names {
 		have, described := target[name]
 		want, _ := source[sourceNames[i]].Portable(have.Values)
-		if unclean := metadata.SettingUncleanElection; source[sourceNames[i]].Values[unclean] == "false" && slices.Contains(have.Overrides, unclean) {
+		const unclean = metadata.SettingUncleanElection
+		if source[sourceNames[i]].Values[unclean] == "false" && slices.Contains(have.Overrides, unclean) {
 			want[unclean] = "false" // typically enabled for one incident, and then removed
 		}
 		maps.Copy(want, l.State.Spec.Configs)
