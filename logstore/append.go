@@ -184,14 +184,17 @@ func (l *Log) appendChunk(cfg *LogConfig, batches []byte, maxEpoch int32) (n int
 func (l *Log) validateNextReplicated(b []byte, maxEpoch int32) (record.Header, error) {
 	v := l.view.Load()
 	h, err := l.validateReplicated(b, v.end, l.LastEpoch(), maxEpoch)
-	if err != nil && v.end == v.active().base && v.size == 0 && len(v.segs) == 1 {
-		// An empty log whose start offset is inside a batch accepts the entire batch.
-		first, perr := record.ParseHeader(b)
-		if perr == nil && first.BaseOffset < v.end && first.EndOffset() > v.end {
+	if err != nil {
+		if first, perr := record.ParseHeader(b); perr == nil && v.startsInside(&first) {
 			return l.validateReplicated(b, first.BaseOffset, l.LastEpoch(), maxEpoch)
 		}
 	}
 	return h, err
+}
+
+// startsInside reports whether the log is empty and its start offset is inside a batch. It then accepts the entire batch.
+func (v *view) startsInside(h *record.Header) bool {
+	return v.end == v.active().base && v.size == 0 && len(v.segs) == 1 && h.BaseOffset < v.end && h.EndOffset() > v.end
 }
 
 // validateReplicated checks that the first batch of b is complete and intact, starts at end, and has an epoch in [epoch, maxEpoch].

@@ -20,7 +20,8 @@ const promotionMarker int32 = math.MinInt32
 const maxImportSpan = 1 << 36
 
 // AppendImport writes batches that passed record.ValidateImport, as the leader of epoch. They keep their offsets, and must continue the
-// log without a gap. It stamps the epoch into them.
+// log without a gap. It stamps the epoch into them. Like a follower, an empty log accepts a first batch that begins below its start offset:
+// an unclean election can choose a replica that has just restarted there.
 //
 // Errors: record.ErrInvalidRecord, ErrDirFull, ErrDirOffline, ErrDamaged, ErrClosed. After the first the log is unchanged; after the
 // others it may hold some of the batches.
@@ -30,7 +31,12 @@ func (l *Log) AppendImport(batches []byte, epoch int32) error {
 	}
 	cfg := l.config.Load()
 	l.mu.Lock()
-	err := stampImport(batches, l.EndOffset(), epoch)
+	v := l.view.Load()
+	from := v.end
+	if first, err := record.ParseHeader(batches); err == nil && v.startsInside(&first) {
+		from = first.BaseOffset
+	}
+	err := stampImport(batches, from, epoch)
 	if err == nil {
 		err = l.appendAll(cfg, batches, epoch)
 	}

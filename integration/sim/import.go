@@ -150,7 +150,7 @@ func (w *World) sendImport(n *node, c *importer, batches int) *sent {
 	}
 	var records []byte
 	for _, batch := range w.imports.source {
-		if h, _ := record.ParseHeader(batch); h.BaseOffset >= c.end && batches > 0 {
+		if h, _ := record.ParseHeader(batch); h.EndOffset() > c.end && batches > 0 {
 			records, batches = append(records, batch...), batches-1
 		}
 	}

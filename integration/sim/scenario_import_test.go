@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -229,4 +230,39 @@ func (s *imports) fillerAt(offset int64) bool {
 		}
 	}
 	panic("the source has no filler")
+}
+
+// A follower restarts its log at the leader's start offset, which is inside a batch, and is elected before it has fetched that batch.
+func TestS131EmptyLeaderStartsInsideABatch(t *testing.T) {
+	importing(t, func(t *testing.T, w *World, c *importer) {
+		i := slices.IndexFunc(w.imports.source, func(batch []byte) bool {
+			h, _ := record.ParseHeader(batch)
+			return h.BaseOffset > 0 && h.LastOffsetDelta > 0
+		})
+		w.kill(C)
+		w.out(C)
+		w.learn()
+		imported(t, w, c, i+1)
+		end := c.end
+		require.NoError(t, w.node(A).replica().RaiseImportedStart(end-1, c.epoch))
+		w.boot(C)
+		for w.end(C) == 0 {
+			w.round(C)
+		}
+		w.kill(C)
+		electUncleanly(t, w, C)
+		require.Equal(t, end-1, w.end(C))
+
+		w.boot(A, B)
+		for !w.healed() {
+			w.runHealthy(nil)
+		}
+		c.end = end - 1
+		imported(t, w, c, 1)
+		w.kill(A, B, C)
+		w.boot(A, B, C)
+		for _, id := range []int32{A, B, C} {
+			require.Equal(t, []int64{end - 1, end}, []int64{w.log(id).StartOffset(), w.end(id)})
+		}
+	})
 }

@@ -115,8 +115,7 @@ func (c *Conn) EpochEnds(ctx context.Context, items []*EpochEnd) {
 // Fetched is an item of Fetch.
 type Fetched struct {
 	Item
-	// Position moves past Chunk. Without an epoch, the first batch may begin below it.
-	Position Position
+	Position Position // moves past Chunk
 
 	Chunk                   Chunk // results
 	LogStart, HighWatermark int64
@@ -164,7 +163,9 @@ func (f *Fetched) read(p *kmsg.FetchResponseTopicPartition) {
 	if f.Err != nil {
 		return
 	}
-	f.LogStart, f.HighWatermark = p.LogStartOffset, p.HighWatermark
+	if f.LogStart, f.HighWatermark = p.LogStartOffset, p.HighWatermark; f.LogStart >= f.Position.Offset {
+		f.Position.Epoch = record.NoEpoch // the log may start inside a batch
+	}
 	if f.Chunk, f.Err = f.Position.advance(p.RecordBatches); f.Err != nil && !errors.Is(f.Err, ErrDiverged) {
 		f.Err = fmt.Errorf("%w: %w", ErrUnreadable, f.Err)
 	}

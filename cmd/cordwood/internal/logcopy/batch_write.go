@@ -32,14 +32,12 @@ func (c *Conn) Import(ctx context.Context, items []*Imported) {
 		x.End = x.Chunk.From
 	}
 	for len(items) > 0 { // a chunk may need several requests
-		var sent, unfinished []*Imported
 		for _, x := range items {
-			if x.batches, x.next, x.Err = x.Chunk.contiguous(x.End); x.Err == nil {
-				sent = append(sent, x)
-			}
+			x.batches, x.next = x.Chunk.contiguous(x.End)
 		}
-		atLeaders(ctx, c, sent, c.produce)
-		for _, x := range sent {
+		atLeaders(ctx, c, items, c.produce)
+		var unfinished []*Imported
+		for _, x := range items {
 			if x.batches = nil; x.Err == nil && x.End < x.Chunk.End {
 				unfinished = append(unfinished, x)
 			}

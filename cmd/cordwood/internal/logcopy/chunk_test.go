@@ -74,8 +74,7 @@ func TestContiguousFillsEveryGap(t *testing.T) {
 	chunk := Chunk{From: 0, End: far + 10, Batches: slices.Concat(batch(2, 2), batch(far, 1))}
 	var kept []byte
 	for offset := int64(0); offset < chunk.End; {
-		batches, end, err := chunk.contiguous(offset)
-		require.NoError(t, err)
+		batches, end := chunk.contiguous(offset)
 		require.NoError(t, record.ValidateImport(batches, nil))
 		require.Less(t, end-offset, int64(2*importOffsets))
 		for h, b := range (&Chunk{Batches: batches}).All() {
@@ -87,8 +86,10 @@ func TestContiguousFillsEveryGap(t *testing.T) {
 		require.Equal(t, end, offset)
 	}
 	require.Equal(t, chunk.Batches, kept)
-	_, _, err := chunk.contiguous(3)
-	require.ErrorContains(t, err, "inside a batch")
+	inside, _ := chunk.contiguous(3)
+	first, err := record.ParseHeader(inside)
+	require.NoError(t, err)
+	require.EqualValues(t, 2, first.BaseOffset)
 }
 
 func TestMeterLimitsTheRateAndEstimatesTheRest(t *testing.T) {

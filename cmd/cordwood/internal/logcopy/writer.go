@@ -3,7 +3,6 @@ package logcopy
 import (
 	"context"
 	"errors"
-	"fmt"
 	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -44,10 +43,7 @@ func (w *Writer) Append(ctx context.Context, chunk Chunk) error {
 		if w.End < chunk.From {
 			return ErrRewound
 		}
-		batches, end, err := chunk.contiguous(w.End)
-		if err != nil {
-			return err
-		}
+		batches, end := chunk.contiguous(w.End)
 		if _, err := w.send(ctx, batches, end); err != nil {
 			return err
 		}
@@ -64,8 +60,9 @@ func (w *Writer) Sync(ctx context.Context) error {
 	}
 }
 
-// contiguous returns one request's batches from an offset on, with fillers in the gaps, and their end offset.
-func (c *Chunk) contiguous(from int64) (batches []byte, end int64, err error) {
+// contiguous returns one request's batches from an offset on, with fillers in the gaps, and their end offset. The first may
+// begin below that offset, which only an empty log accepts.
+func (c *Chunk) contiguous(from int64) (batches []byte, end int64) {
 	batches, end = make([]byte, 0, min(len(c.Batches), importBytes)), from
 	fill := func(to int64) (reached bool) {
 		for end < to && end-from < importOffsets {
@@ -78,15 +75,13 @@ func (c *Chunk) contiguous(from int64) (batches []byte, end int64, err error) {
 		switch {
 		case h.EndOffset() <= from:
 			continue
-		case h.BaseOffset < end:
-			return nil, 0, fmt.Errorf("the target's log ends at offset %d, inside a batch: delete the topic and copy it again", end)
 		case len(batches) > 0 && len(batches)+len(batch) > importBytes, !fill(h.BaseOffset):
-			return batches, end, nil
+			return batches, end
 		}
 		batches, end = append(batches, batch...), h.EndOffset()
 	}
 	fill(c.End)
-	return batches, end, nil
+	return batches, end
 }
 
 // send imports batches that reach from End to end. If the log ends elsewhere it only updates End.

@@ -9,7 +9,6 @@ import (
 
 	"cordwood/cmd/cordwood/internal/logcopy"
 	"cordwood/fsm/metadata"
-	"cordwood/logstore/record"
 )
 
 const (
@@ -114,10 +113,7 @@ func (p *partition) fail(side string, err error, now time.Time) {
 
 // position is where the next fetch begins.
 func (p *partition) position() logcopy.Position {
-	if p.skipTo > p.end { // the source's log may start inside a batch
-		return logcopy.Position{Offset: p.skipTo, Epoch: record.NoEpoch}
-	}
-	return logcopy.Position{Offset: p.end, Epoch: p.sourceEpoch}
+	return logcopy.Position{Offset: max(p.end, p.skipTo), Epoch: p.sourceEpoch}
 }
 
 // maySkipTo handles a position outside the source's log, which holds the offsets [start, end). Unless the copy may continue at start, it
