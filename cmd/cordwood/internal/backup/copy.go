@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"maps"
+	"runtime"
 	"slices"
 	"strconv"
 	"sync"
@@ -16,6 +17,10 @@ import (
 	"cordwood/logstore/record"
 	"cordwood/transport/client"
 )
+
+// ballastBytes raises the garbage collector's heap target during a copy. The client allocates each fetch response, and with small
+// partitions the heap is otherwise so small that it is collected after every few responses, which costs a tenth of the CPU time.
+const ballastBytes = 16 << 20
 
 // errStale means that a compacted partition was read too slowly to be consistent.
 var errStale = errors.New("the copy is stale")
@@ -69,6 +74,7 @@ func (c *creation) copyRecords(ctx context.Context) error {
 		}
 	}
 	c.Meter.Begin("copying", total)
+	defer runtime.KeepAlive(make([]byte, ballastBytes))
 	var untilError context.Context
 	c.uploads, untilError = newUploader(ctx, c.Store, c.m.dataDir(), c.Parallel)
 	err := logcopy.Each(untilError, c.Parallel, copies, func(ctx context.Context, p *partitionCopy) error { return p.runUnlessGone(ctx) })
