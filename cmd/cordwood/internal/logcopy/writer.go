@@ -63,6 +63,9 @@ func (w *Writer) Sync(ctx context.Context) error {
 // contiguous returns one request's batches from an offset on, with fillers in the gaps, and their end offset. The first may
 // begin below that offset, which only an empty log accepts.
 func (c *Chunk) contiguous(from int64) (batches []byte, end int64) {
+	if len(c.Batches) > 0 && len(c.Batches) <= importBytes && c.gapless(from) {
+		return c.Batches, c.End
+	}
 	batches, end = make([]byte, 0, min(len(c.Batches), importBytes)), from
 	fill := func(to int64) (reached bool) {
 		for end < to && end-from < importOffsets {
@@ -82,6 +85,18 @@ func (c *Chunk) contiguous(from int64) (batches []byte, end int64) {
 	}
 	fill(c.End)
 	return batches, end
+}
+
+// gapless reports whether the batches cover exactly the offsets from one on, so that they can be sent without a copy.
+func (c *Chunk) gapless(from int64) bool {
+	end := from
+	for h := range c.All() {
+		if h.BaseOffset != end {
+			return false
+		}
+		end = h.EndOffset()
+	}
+	return end == c.End && end-from < importOffsets
 }
 
 // send imports batches that reach from End to end. If the log ends elsewhere it only updates End.
