@@ -21,6 +21,7 @@ type shadow struct {
 	written   map[epochOffset]int // record by the place where its leader wrote it; an epoch has one leader
 	losses    int                 // unsafeElected elections
 	leaders   map[int32]int32     // leader by leader epoch
+	longest   []entry             // the longest committed log that an unsafe election has found
 	givenUp   int32               // an operator gave up what leaders of older epochs still commit; 0: nothing
 	partial   bool                // an unsafe election had only logs to choose from that lack values which compaction removed
 }
@@ -134,6 +135,10 @@ func (w *World) observe() {
 		if p.Record().LeaderEpoch < w.shadow.givenUp {
 			n.seen.hw, n.seen.led = hw, false // an operator gave up what it still commits
 			continue
+		}
+		// A second unsafe election can choose a replica that still has what the first gave up. It commits those records anew.
+		if p.Leader() != nil && w.shadow.losses > 1 && p.Record().LeaderEpoch >= w.head().LossEpoch {
+			n.seen.hw = min(n.seen.hw, int64(len(w.shadow.committed)))
 		}
 		led := p.Leader() != nil || n.seen.led
 		n.seen.led = p.Leader() != nil
@@ -356,7 +361,13 @@ func (w *World) unsafeElected(e *metadata.UnsafeElection) {
 	if keep < int64(len(w.shadow.committed)) {
 		w.count("records given up")
 	}
+	if len(w.shadow.committed) >= len(w.shadow.longest) {
+		w.shadow.longest = slices.Clone(w.shadow.committed)
+	}
 	w.shadow.committed = w.shadow.committed[:keep]
+	if keep < start && start <= int64(len(w.shadow.longest)) { // the leader has deleted records that an earlier election gave up
+		w.shadow.committed = append(w.shadow.committed, w.shadow.longest[keep:start]...)
+	}
 	for o := range w.shadow.acked {
 		if o >= keep {
 			delete(w.shadow.acked, o)
