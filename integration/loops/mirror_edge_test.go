@@ -70,6 +70,8 @@ func TestMirrorWaitsForTieredStorage(t *testing.T) {
 	})
 	c := m.start("")
 	m.awaitCaughtUp("t")
+	m.exits(0, "verify", "")
+	cli(t, []string{m.from.address.String()}, 0, "backup create %s", t.TempDir())
 	c.stop()
 }
 

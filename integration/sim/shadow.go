@@ -136,7 +136,7 @@ func (w *World) observe() {
 			n.seen.hw, n.seen.led = hw, false // an operator gave up what it still commits
 			continue
 		}
-		// A second unsafe election can choose a replica that still has what the first gave up. It commits those records anew.
+		// A second unsafe election can choose a replica that still has what the first gave up. It commits those records again.
 		if p.Leader() != nil && w.shadow.losses > 1 && p.Record().LeaderEpoch >= w.head().LossEpoch {
 			n.seen.hw = min(n.seen.hw, int64(len(w.shadow.committed)))
 		}

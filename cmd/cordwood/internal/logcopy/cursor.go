@@ -102,30 +102,11 @@ func (c *Cursor) Next(ctx context.Context) (Chunk, error) {
 // fetch returns the bytes at the position, and the leader epoch in which they were read.
 func (c *Cursor) fetch(ctx context.Context) (records []byte, epoch int32, err error) {
 	err = c.conn.atLeader(ctx, c.partition, func(ctx context.Context, to kmsg.Requestor, l leader) error {
-		rp := kmsg.NewFetchRequestTopicPartition()
-		rp.Partition, rp.FetchOffset, rp.CurrentLeaderEpoch, rp.PartitionMaxBytes = c.partition.Number, c.Offset, l.epoch, fetchBytes
-		req := kmsg.NewPtrFetchRequest()
-		req.ReplicaID, req.SessionEpoch, req.MaxBytes = -1, -1, fetchBytes
-		req.Topics = []kmsg.FetchRequestTopic{
-			{Topic: c.partition.Topic, TopicID: c.partition.TopicID, Partitions: []kmsg.FetchRequestTopicPartition{rp}},
-		}
-		resp, err := req.RequestWith(ctx, to)
+		p, err := fetchPartition(ctx, to, c.conn.newFetch(c.partition, c.Offset, l))
 		if err == nil {
-			err = kerr.ErrorForCode(resp.ErrorCode)
+			records, epoch = p.RecordBatches, l.epoch
 		}
-		if err != nil {
-			return err
-		}
-		t, err := only(resp.Topics)
-		if err != nil {
-			return err
-		}
-		p, err := only(t.Partitions)
-		if err != nil {
-			return err
-		}
-		records, epoch = p.RecordBatches, l.epoch
-		return kerr.ErrorForCode(p.ErrorCode)
+		return err
 	})
 	return records, epoch, err
 }

@@ -20,11 +20,7 @@ import (
 func (c *Conn) Read(ctx context.Context, p Partition, offset int64, committed bool) (chunk Chunk, err error) {
 	var unreadable error // retrying does not help
 	err = c.atLeader(ctx, p, func(ctx context.Context, to kmsg.Requestor, l leader) error {
-		rp := kmsg.NewFetchRequestTopicPartition()
-		rp.Partition, rp.FetchOffset, rp.CurrentLeaderEpoch, rp.PartitionMaxBytes = p.Number, offset, l.epoch, fetchBytes
-		req := kmsg.NewPtrFetchRequest()
-		req.ReplicaID, req.SessionEpoch, req.MaxBytes = -1, -1, fetchBytes
-		req.Topics = []kmsg.FetchRequestTopic{{Topic: p.Topic, TopicID: p.TopicID, Partitions: []kmsg.FetchRequestTopicPartition{rp}}}
+		req := c.newFetch(p, offset, l)
 		if committed {
 			req.IsolationLevel = 1
 		}
@@ -47,6 +43,18 @@ func (c *Conn) Read(ctx context.Context, p Partition, offset int64, committed bo
 		}
 	}
 	return chunk, cmp.Or(err, unreadable)
+}
+
+// newFetch returns a request for records that are known to exist, so the leader normally responds at once. It still allows a wait, which
+// Kafka 3.6 and 3.7 use as the time limit for reading from tiered storage.
+func (c *Conn) newFetch(p Partition, offset int64, l leader) *kmsg.FetchRequest {
+	rp := kmsg.NewFetchRequestTopicPartition()
+	rp.Partition, rp.FetchOffset, rp.CurrentLeaderEpoch, rp.PartitionMaxBytes = p.Number, offset, l.epoch, fetchBytes
+	req := kmsg.NewPtrFetchRequest()
+	req.ReplicaID, req.SessionEpoch, req.MinBytes, req.MaxBytes = -1, -1, 1, fetchBytes
+	req.MaxWaitMillis = c.requestTimeoutMillis() / 4
+	req.Topics = []kmsg.FetchRequestTopic{{Topic: p.Topic, TopicID: p.TopicID, Partitions: []kmsg.FetchRequestTopicPartition{rp}}}
+	return req
 }
 
 // fetchPartition sends a request for one partition.
