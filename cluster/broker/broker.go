@@ -15,6 +15,7 @@ import (
 	"cordwood/cluster/audit"
 	"cordwood/cluster/controller"
 	"cordwood/cluster/coordinator"
+	"cordwood/cluster/logmsg"
 	"cordwood/cluster/loop"
 	"cordwood/cluster/membership"
 	"cordwood/cluster/meter"
@@ -270,7 +271,7 @@ func (b *Broker) join(starting, running context.Context) error {
 // openLogs recovers the logs according to the restart class and starts the leaders and followers that the image assigns.
 func (b *Broker) openLogs(ctx context.Context, image *metadata.Image, epoch int64) error {
 	class := restartClass(image, b.cfg.Node.ID, epoch)
-	b.log.Info("registered", "brokerEpoch", epoch, "restart", class, "clusterId", image.ClusterID())
+	b.log.Info(logmsg.Registered, "brokerEpoch", epoch, "restart", class, "clusterId", image.ClusterID())
 	began := time.Now()
 	if err := b.replicas.Start(ctx, image, replica.Registration{BrokerEpoch: epoch, Class: class}, b.inspection); err != nil {
 		return err

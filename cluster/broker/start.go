@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cordwood/cluster/controller"
+	"cordwood/cluster/logmsg"
 	"cordwood/cluster/membership"
 	"cordwood/cluster/replica"
 	"cordwood/fsm/metadata"
@@ -213,7 +214,7 @@ func (b *Broker) inspect(ctx context.Context) (err error) {
 	if err != nil {
 		return dirError(b.fs, b.cfg.Node.DataDir, err)
 	}
-	b.log.Info("data directory opened", "dir", b.cfg.Node.DataDir, "logs", len(b.inspection.Logs), "clean", b.inspection.Clean,
+	b.log.Info(logmsg.DataOpened, "dir", b.cfg.Node.DataDir, "logs", len(b.inspection.Logs), "clean", b.inspection.Clean,
 		"took", time.Since(began).Round(time.Millisecond))
 	for _, name := range b.inspection.Unknown {
 		b.log.Warn("ignoring a directory that looks like a partition's but has no partition.metadata of Cordwood", "dir", name)

@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"cordwood/cluster/logmsg"
 	"cordwood/cluster/loop"
 	"cordwood/transport/certs"
 )
@@ -32,7 +33,7 @@ func (c *Controller) bootstrapOrJoin() {
 		step, why := decideBootstrap(bootstrapState{Self: c.self(), Responses: responses, Seen: seen})
 		if step == bootstrapCreate {
 			level := commonLevel(c.self(), responses)
-			c.log.Info("creating the cluster", "reason", why, "metadataLevel", level)
+			c.log.Info(logmsg.CreatingCluster, "reason", why, "metadataLevel", level)
 			c.bootstrapLevel.Store(level)
 			if err := c.node.bootstrap(c.opt.RaftAdvertise, c.opt.DirectoryID); err != nil {
 				c.die(err)
@@ -46,7 +47,7 @@ func (c *Controller) bootstrapOrJoin() {
 			if step == bootstrapConflict {
 				c.log.Error("cannot form a cluster: operator action needed", "reason", why)
 			} else {
-				c.log.Info("waiting for a cluster", "reason", why)
+				c.log.Info(logmsg.WaitingForCluster, "reason", why)
 			}
 		}
 		if !loop.Sleep(c.ctx, wait) {

@@ -6,6 +6,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"cordwood/cluster/logmsg"
 	"cordwood/cluster/loop"
 )
 
@@ -62,7 +63,7 @@ func (c *Controller) watchMajority() {
 		if _, leader := c.node.raft.LeaderWithID(); leader != "" {
 			node, _ := splitServerID(leader)
 			if took := outage.end(now); took > 0 {
-				c.log.Info("the cluster has a controller again: the metadata can change", "leader", node, "took", took.Round(time.Second))
+				c.log.Info(logmsg.MajorityBack, "leader", node, "took", took.Round(time.Second))
 			} else if leader != followed && leader != c.node.id {
 				c.log.Info("following the controller", "leader", node, "term", c.node.raft.CurrentTerm())
 			}
@@ -87,7 +88,7 @@ func (c *Controller) watchMajority() {
 func (c *Controller) logNoLeader(m majority, lasts time.Duration) {
 	args := []any{"missing", m.missing, "answering", m.reachable(), "needed", m.needed(), "lasts", lasts.Round(time.Second)}
 	if m.lost() {
-		c.log.Warn("majority of the voters lost: topics, settings and leaders cannot change. Start the missing nodes",
+		c.log.Warn(logmsg.MajorityLost,
 			append(args, "ifDisksAreGone", "cordwood cluster recover, docs/operate/last-disk.md")...)
 		return
 	}

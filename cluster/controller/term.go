@@ -10,6 +10,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"cordwood/cluster/logmsg"
 	"cordwood/cluster/loop"
 	"cordwood/fsm/metadata"
 	"cordwood/logstore/record"
@@ -71,7 +72,7 @@ func (t *term) run() {
 	if !t.prepare() {
 		return
 	}
-	t.log.Info("this node is the controller", "clusterId", t.c.Image().ClusterID(), "took", time.Since(t.begun).Round(time.Millisecond))
+	t.log.Info(logmsg.BecameController, "clusterId", t.c.Image().ClusterID(), "took", time.Since(t.begun).Round(time.Millisecond))
 	t.sessions.takeOver()
 	t.reconciler.takeOver()
 	t.serving.Store(true)

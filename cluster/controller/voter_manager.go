@@ -11,6 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
+	"cordwood/cluster/logmsg"
 	"cordwood/fsm/metadata"
 )
 
@@ -76,7 +77,7 @@ func (k *voterManager) reconcile() time.Duration {
 		}
 		return voterTick
 	}
-	k.term.log.Info("raft membership changed",
+	k.term.log.Info(logmsg.MembershipChanged,
 		"change", change.Action.String(), "server", change.ID, "address", change.Address, "reason", change.Why)
 	return voterFastTick
 }
@@ -212,7 +213,7 @@ func (c *Controller) RemoveVoter(ctx context.Context, node int32) error {
 		if err := term.voters.change(ctx, *change, index); err != nil {
 			return fmt.Errorf("remove %s from raft: %w", change.ID, err)
 		}
-		term.log.Info("raft membership changed", "change", change.Action.String(), "server", change.ID, "reason", change.Why)
+		term.log.Info(logmsg.MembershipChanged, "change", change.Action.String(), "server", change.ID, "reason", change.Why)
 	}
 }
 

@@ -7,6 +7,8 @@ import (
 	"time"
 
 	"github.com/hashicorp/raft"
+
+	"cordwood/cluster/logmsg"
 )
 
 // voterState is the leader's input for membership decisions.
@@ -152,7 +154,7 @@ func planVoters(f voterState) *voterChange {
 		if in || !f.responding(id) || foreign || f.hasLiveDuplicate(servers, id) {
 			continue
 		}
-		return &voterChange{addNonvoter, id, raftAddress(a.RaftAddress, a.DirectoryID), "it joined"}
+		return &voterChange{addNonvoter, id, raftAddress(a.RaftAddress, a.DirectoryID), logmsg.ServerJoined}
 	}
 
 	// 3. Remove the old server of a wiped node: a non-voter immediately, a voter once its replacement votes and has caught up.
@@ -169,7 +171,7 @@ func planVoters(f voterState) *voterChange {
 				return &voterChange{removeServer, s.ID, s.Address, "the node has another directory now"}
 			}
 			if other.Suffrage == raft.Voter && f.caughtUp(other.ID) && f.quorumWith("", s.ID) {
-				return &voterChange{removeServer, s.ID, s.Address, "the node votes from another directory now"}
+				return &voterChange{removeServer, s.ID, s.Address, logmsg.OldVoterRemoved}
 			}
 		}
 	}
@@ -211,7 +213,7 @@ func planVoters(f voterState) *voterChange {
 				continue
 			}
 			if n, _ := splitServerID(old.ID); n == node {
-				why = "the node's old voter is of another directory"
+				why = logmsg.VoterReturned
 			} else if f.expired(old.ID) && voters <= f.Limit {
 				why = "it replaces " + string(old.ID)
 			}

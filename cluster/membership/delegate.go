@@ -4,6 +4,8 @@ import (
 	"strconv"
 
 	"github.com/hashicorp/memberlist"
+
+	"cordwood/cluster/logmsg"
 )
 
 // delegate receives memberlist's callbacks. They run under memberlist's locks and must neither block nor call back.
@@ -30,7 +32,7 @@ func (d *delegate) NotifyLeave(n *memberlist.Node)    { d.changed(n, Dead) }
 
 // stateMessages are the log messages for a peer's state changes.
 var stateMessages = map[State]string{
-	Alive: "peer is reachable", Dead: "peer is unreachable", Left: "another node has left",
+	Alive: "peer is reachable", Dead: logmsg.NodeGone, Left: "another node has left",
 }
 
 // changed stores the new state of a member and sends it as an event. When the channel is full it drops the oldest event.

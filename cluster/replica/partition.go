@@ -9,6 +9,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cordwood/cluster/logmsg"
 	"cordwood/cluster/loop"
 	"cordwood/fsm/metadata"
 	"cordwood/fsm/partition"
@@ -316,7 +317,7 @@ func (p *Partition) becomeLeader(rec *metadata.Partition, epochStart int64, now 
 		p.node.orphansFound()
 	}
 	if p.slog.Enabled(context.Background(), slog.LevelDebug) {
-		p.logger().Debug("leading", "leaderEpoch", rec.LeaderEpoch, "epochStart", l.StartOffset(), "highWatermark", l.HighWatermark(),
+		p.logger().Debug(logmsg.Leading, "leaderEpoch", rec.LeaderEpoch, "epochStart", l.StartOffset(), "highWatermark", l.HighWatermark(),
 			"isr", rec.ISR)
 	}
 }
