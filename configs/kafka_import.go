@@ -10,7 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"gopkg.in/yaml.v3"
+	"go.yaml.in/yaml/v3"
 )
 
 // Import converts a Kafka server.properties file to the text of a valid configuration file, by the same rules as LoadNode.
