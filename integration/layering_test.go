@@ -94,6 +94,9 @@ var rules = []rule{
 		"it ships with the binary, and breaks a cluster from outside"},
 	{"integration/dev", "integration/harness integration/torture/ transport transport/client transport/console",
 		"it ships with the binary, and injects faults between clients and unchanged nodes"},
+	{"integration/internal/frame", "", shared},
+	{"integration/internal/proc", "", shared},
+	{"integration/internal/wait", "", shared},
 	{"integration/", "*", "tests may use everything"},
 }
 
@@ -101,6 +104,8 @@ var rules = []rule{
 const textfile = "configs/textfile"
 
 const pure = "it decides from its arguments alone, so that the simulation can run it"
+
+const shared = "every test program may use it, and so may those that ship with the binary"
 
 // impure are packages that code below fsm must not import.
 var impure = []string{"os", "net", "sync", "sync/atomic", "math/rand", "math/rand/v2", "crypto/rand", "log/slog", "log"}

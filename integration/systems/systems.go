@@ -1,21 +1,16 @@
-// Package systems runs three nodes on loopback, of Cordwood or of a real Apache Kafka, behind one interface. It is for programs that
-// compare the two.
+// Package systems runs a cluster on loopback, of Cordwood or of a real Apache Kafka, behind one interface. It is for programs that
+// compare the two, and for every test that needs Kafka.
 package systems
 
 import (
 	"context"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
-	"strconv"
-	"strings"
 	"time"
 
 	"cordwood/integration/harness"
 )
 
-// System is a cluster of three nodes with ids 1 to 3. It is for one goroutine, except Seeds.
+// System is a cluster with node ids from 1, by default of three nodes. It is for one goroutine, except Seeds.
 type System interface {
 	// Start starts the nodes and returns how long it took until they were ready. Stop must follow, also after an error.
 	Start(ctx context.Context) (ready time.Duration, err error)
@@ -94,95 +89,4 @@ func (o *Cordwood) Stop() error {
 		return nil
 	}
 	return o.cluster.Close()
-}
-
-// Kafka is Apache Kafka. Each node is broker and controller, with 1 GiB of heap.
-type Kafka struct {
-	Script, Dir string // Script is the path of integration/kafka/kafka.sh
-	KeyStore    string // as for Cordwood
-	Properties  string // more lines for server.properties
-	started     bool
-	down        int32 // killed node, or 0
-}
-
-// kafkaPort is the port of node 1. The ports of the others follow in steps of ten. Each controller uses the next port after its broker,
-// and each TLS listener the one after that.
-const kafkaPort = 19392
-
-func (k *Kafka) run(ctx context.Context, args ...string) error {
-	cmd := exec.CommandContext(ctx, k.Script, args...)
-	cmd.Env = append(os.Environ(), "HEAP=1g", "KEYSTORE="+k.KeyStore, "EXTRA="+k.Properties+"\n"+os.Getenv("EXTRA"))
-	cmd.Stdout, cmd.Stderr = os.Stderr, os.Stderr
-	if err := cmd.Run(); err != nil {
-		return fmt.Errorf("%s %s: %w", k.Script, strings.Join(args, " "), err)
-	}
-	return nil
-}
-
-// Start implements System.
-func (k *Kafka) Start(ctx context.Context) (time.Duration, error) {
-	if err := k.run(ctx, "install"); err != nil {
-		return 0, err
-	}
-	for i := range 3 {
-		if port := kafkaPort + 10*i; !harness.PortsFree(port, port+1, port+2) {
-			return 0, fmt.Errorf("one of the ports %d to %d is in use, perhaps by another Kafka", port, port+2)
-		}
-	}
-	began := time.Now()
-	k.started = true
-	err := k.run(ctx, "start", k.Dir, "3", strconv.Itoa(kafkaPort))
-	return time.Since(began), err
-}
-
-// Seeds implements System.
-func (k *Kafka) Seeds() []string { return kafkaAddresses(kafkaPort) }
-
-// TLSSeeds returns the addresses of the listener that KeyStore adds.
-func (k *Kafka) TLSSeeds() []string { return kafkaAddresses(kafkaPort + 2) }
-
-func kafkaAddresses(firstPort int) []string {
-	var s []string
-	for i := range 3 {
-		s = append(s, fmt.Sprintf("127.0.0.1:%d", firstPort+10*i))
-	}
-	return s
-}
-
-// Pids implements System.
-func (k *Kafka) Pids() []int {
-	var p []int
-	for i := int32(1); i <= 3; i++ {
-		b, err := os.ReadFile(filepath.Join(k.Dir, strconv.Itoa(int(i)), "pid"))
-		if err != nil || i == k.down {
-			continue
-		}
-		if pid, err := strconv.Atoi(strings.TrimSpace(string(b))); err == nil {
-			p = append(p, pid)
-		}
-	}
-	return p
-}
-
-// Kill implements System.
-func (k *Kafka) Kill(node int32) error {
-	k.down = node
-	return k.run(context.Background(), "node", "kill", k.Dir, strconv.Itoa(int(node)))
-}
-
-// Revive implements System.
-func (k *Kafka) Revive(ctx context.Context, node int32) error {
-	if err := k.run(ctx, "node", "start", k.Dir, strconv.Itoa(int(node))); err != nil {
-		return err
-	}
-	k.down = 0
-	return nil
-}
-
-// Stop implements System.
-func (k *Kafka) Stop() error {
-	if !k.started {
-		return nil
-	}
-	return k.run(context.Background(), "stop", k.Dir)
 }
