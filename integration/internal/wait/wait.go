@@ -8,11 +8,10 @@ import (
 	"time"
 )
 
-// Until calls condition at once and then every interval, until it returns nil or ctx ends. The error then wraps both the cause of ctx
-// and the condition's last error.
+// Until calls condition, with a pause of interval between calls, until it returns nil or ctx ends. The error then wraps both the cause
+// of ctx and the condition's last error. A call that was interrupted by ctx has observed nothing, so an earlier error takes its place.
 func Until(ctx context.Context, interval time.Duration, condition func() error) error {
-	tick := time.NewTicker(interval)
-	defer tick.Stop()
+	var last error
 	for {
 		err := condition()
 		if err == nil {
@@ -22,12 +21,15 @@ func Until(ctx context.Context, interval time.Duration, condition func() error) 
 		if errors.As(err, &final) {
 			return final.error
 		}
+		if last == nil || ctx.Err() == nil {
+			last = err
+		}
 		select {
 		case <-ctx.Done():
-		case <-tick.C:
+		case <-time.After(interval):
 		}
 		if ctx.Err() != nil {
-			return fmt.Errorf("%w: %w", context.Cause(ctx), err)
+			return fmt.Errorf("%w: %w", context.Cause(ctx), last)
 		}
 	}
 }
@@ -40,6 +42,12 @@ func For(ctx context.Context, limit, interval time.Duration, condition func() er
 }
 
 // Final marks an error after which the condition can never hold, such as the exit of a process. Until returns it at once.
-func Final(err error) error { return finalError{err} }
+// Final(nil) is nil.
+func Final(err error) error {
+	if err == nil {
+		return nil
+	}
+	return finalError{err}
+}
 
 type finalError struct{ error }

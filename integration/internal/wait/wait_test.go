@@ -48,3 +48,20 @@ func TestUntilWrapsBothErrors(t *testing.T) {
 	require.ErrorIs(t, err, context.Canceled)
 	require.ErrorIs(t, err, state)
 }
+
+func TestUntilPausesAfterASlowCallAndIgnoresAnInterruptedOne(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		ctx, cancel := context.WithTimeout(t.Context(), 7*time.Second)
+		defer cancel()
+		began := time.Now()
+		err := Until(ctx, time.Second, func() error {
+			select {
+			case <-time.After(2 * time.Second):
+				return fmt.Errorf("state at %v", time.Since(began))
+			case <-ctx.Done():
+				return errors.New("interrupted")
+			}
+		})
+		require.EqualError(t, err, "context deadline exceeded: state at 5s")
+	})
+}
