@@ -92,7 +92,8 @@ var rules = []rule{
 		"it ships with the binary, and judges a cluster from outside, like any client"},
 	{"integration/lab", "integration/harness integration/torture/ transport/client transport/console logstore/vfs",
 		"it ships with the binary, and breaks a cluster from outside"},
-	{"integration/dev", "integration/harness integration/torture/ transport transport/client transport/console",
+	{"integration/dev", "integration/harness integration/internal/frame integration/internal/wait integration/torture/ " +
+		"transport transport/client transport/console",
 		"it ships with the binary, and injects faults between clients and unchanged nodes"},
 	{"integration/internal/frame", "", shared},
 	{"integration/internal/proc", "", shared},

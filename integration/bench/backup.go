@@ -14,6 +14,7 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/proc"
 	"cordwood/integration/load"
 )
 
@@ -80,26 +81,24 @@ func (b *bench) runBackup(ctx context.Context, c *harness.Cluster, args ...strin
 	var out strings.Builder
 	cmd.Stderr = &out
 	began := time.Now()
-	if err := cmd.Start(); err != nil {
+	p, err := proc.Start(cmd, "")
+	if err != nil {
 		return 0, 0, err
 	}
-	running, stop := context.WithCancel(ctx)
-	peak := make(chan int64)
-	go func() { // the kernel's own peak would include this process, from which the child was forked
-		var most int64
-		for harness.Sleep(running, 10*time.Millisecond) == nil {
-			now, _ := load.Resident(cmd.Process.Pid) // fails once it has ended
-			most = max(most, now)
+	var peak int64 // the kernel's own peak would include this process, from which the child was forked
+	for p.Running() {
+		select {
+		case <-p.Exited():
+		case <-time.After(10 * time.Millisecond):
+			now, _ := load.Resident(p.Pid()) // fails once it has ended
+			peak = max(peak, now)
 		}
-		peak <- most
-	}()
-	err := cmd.Wait()
+	}
 	took := time.Since(began)
-	stop()
-	if err != nil {
+	if err = p.Err(); err != nil {
 		err = fmt.Errorf("%w: %s", err, &out)
 	}
-	return took, float64(<-peak) / (1 << 20), err
+	return took, float64(peak) / (1 << 20), err
 }
 
 // consumeAll returns how long a consumer needs for so many bytes of values.

@@ -1,18 +1,15 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
 	"os"
-	"os/exec"
 	"path/filepath"
-	"strings"
 	"time"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/proc"
 	"cordwood/integration/load"
 )
 
@@ -92,35 +89,11 @@ func metric(ctx context.Context, n *harness.Node, series string) (float64, error
 	return v, err
 }
 
-// fake is a running kfake process.
-type fake struct {
-	cmd   *exec.Cmd
-	stdin io.Closer
-	addr  string
-}
+// helperLimit bounds the start and the stop of kfake and of each process of the raw pipeline.
+const helperLimit = time.Minute
 
-func (b *bench) startFake() (*fake, error) {
-	f := &fake{cmd: exec.Command(b.kfake)}
-	var err error
-	if f.stdin, err = f.cmd.StdinPipe(); err != nil {
-		return nil, err
-	}
-	out, err := f.cmd.StdoutPipe()
-	if err != nil {
-		return nil, err
-	}
-	if err := f.cmd.Start(); err != nil {
-		return nil, fmt.Errorf("start kfake: %w (make bench builds it)", err)
-	}
-	line, err := bufio.NewReader(out).ReadString('\n')
-	if err != nil {
-		return nil, errors.Join(fmt.Errorf("kfake printed no address: %w", err), f.close())
-	}
-	f.addr = strings.TrimSpace(line)
-	return f, nil
-}
-
-func (f *fake) close() error {
-	_ = f.stdin.Close()
-	return f.cmd.Wait()
+// stopHelper stops a process that exits at the end of its input.
+func stopHelper(p *proc.Process) error {
+	_ = p.Stdin.Close() // already closed if it has exited
+	return errors.Join(p.Wait(helperLimit), p.Err())
 }

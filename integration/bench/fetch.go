@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"encoding/binary"
 	"errors"
 	"fmt"
 	"io"
@@ -15,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/frame"
 	"cordwood/integration/load"
 	"cordwood/logstore/record"
 )
@@ -147,20 +147,21 @@ func fetchAll(addr string) (rate float64, err error) {
 func fetchOver(c net.Conn) (rate float64, err error) {
 	defer func() { err = errors.Join(err, c.Close()) }()
 	formatter := kmsg.NewRequestFormatter()
-	var frame, respond []byte
+	var request []byte
+	response := make([]byte, 0, 2*fetchShare)
 	var offset, total int64
 	start := time.Now()
 	for {
-		frame = formatter.AppendRequest(frame[:0], fetchRequest(offset), 1)
-		if _, err := c.Write(frame); err != nil {
+		request = formatter.AppendRequest(request[:0], fetchRequest(offset), 1)
+		if _, err := c.Write(request); err != nil {
 			return 0, err
 		}
-		if respond, err = readFrame(c, respond); err != nil {
+		if response, err = frame.ReadInto(response, c, 2*fetchShare); err != nil {
 			return 0, err
 		}
 		resp := kmsg.NewPtrFetchResponse()
 		resp.Version = fetchVersion
-		if err := resp.ReadFrom(respond[4:]); err != nil {
+		if err := resp.ReadFrom(response[frame.SizeBytes+4:]); err != nil { // after the correlation id
 			return 0, err
 		}
 		if len(resp.Topics) != 1 || len(resp.Topics[0].Partitions) != 1 || resp.Topics[0].Partitions[0].ErrorCode != 0 {
@@ -189,23 +190,6 @@ func fetchRequest(offset int64) *kmsg.FetchRequest {
 	t.Partitions = append(t.Partitions, p)
 	req.Topics = append(req.Topics, t)
 	return req
-}
-
-// readFrame reads a response into buf, which it grows if needed.
-func readFrame(c net.Conn, buf []byte) ([]byte, error) {
-	var size [4]byte
-	if _, err := io.ReadFull(c, size[:]); err != nil {
-		return nil, err
-	}
-	n := int(binary.BigEndian.Uint32(size[:]))
-	if n > 2*fetchShare {
-		return nil, fmt.Errorf("response of %d bytes is too large", n)
-	}
-	if cap(buf) < n {
-		buf = make([]byte, n, 2*fetchShare)
-	}
-	_, err := io.ReadFull(c, buf[:n])
-	return buf[:n], err
 }
 
 // nextOffset returns the offset after the complete batches in b. The last batch may be incomplete.

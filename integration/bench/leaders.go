@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/wait"
 	"cordwood/transport/client"
 )
 
@@ -19,22 +20,23 @@ func (f failovers) victim(ctx context.Context, topic string) (leader *harness.No
 		return nil, 0, err
 	}
 	defer requested.Close()
-	for {
+	err = wait.Until(ctx, 20*time.Millisecond, func() error {
 		quorum, err := requested.Quorum(ctx)
-		if err == nil {
-			var leaders *client.Leaders
-			if leaders, err = requested.Leaders(ctx, topic); err == nil {
-				for p, id := range leaders.Nodes {
-					if id >= 0 && id != quorum.Leader {
-						return f.c.Node(int(id)), int32(p), nil
-					}
-				}
-			}
+		if err != nil {
+			return err
 		}
-		if werr := harness.Sleep(ctx, 20*time.Millisecond); werr != nil {
-			return nil, 0, fmt.Errorf("the controller leads all partitions: %w", errors.Join(werr, err))
+		leaders, err := requested.Leaders(ctx, topic)
+		if err != nil {
+			return err
 		}
-	}
+		p := slices.IndexFunc(leaders.Nodes, func(id int32) bool { return id >= 0 && id != quorum.Leader })
+		if p < 0 {
+			return errors.New("the controller leads all partitions")
+		}
+		leader, partition = f.c.Node(int(leaders.Nodes[p])), int32(p)
+		return nil
+	})
+	return leader, partition, err
 }
 
 // waitPartitions polls one node for a topic until as is true for all its partitions.
@@ -44,15 +46,13 @@ func waitPartitions(ctx context.Context, n *harness.Node, topic string, as func(
 		return err
 	}
 	defer conn.Close()
-	for {
+	return wait.Until(ctx, 5*time.Millisecond, func() error {
 		partitions, err := conn.Partitions(ctx, topic)
-		if err == nil && !slices.ContainsFunc(partitions, func(p client.Partition) bool { return !as(p) }) {
-			return nil
+		if err != nil || slices.ContainsFunc(partitions, func(p client.Partition) bool { return !as(p) }) {
+			return errors.Join(fmt.Errorf("node %d has not updated topic %s", n.ID, topic), err)
 		}
-		if werr := harness.Sleep(ctx, 5*time.Millisecond); werr != nil {
-			return fmt.Errorf("wait for node %d to update topic %s: %w", n.ID, topic, errors.Join(werr, err))
-		}
-	}
+		return nil
+	})
 }
 
 // leaderAt waits until a node knows the new leader of a partition; -1 means no leader.

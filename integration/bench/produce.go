@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"os/exec"
 	"slices"
 	"time"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/proc"
 	"cordwood/integration/load"
 )
 
@@ -77,12 +79,13 @@ func (b *bench) produce(ctx context.Context, c *harness.Cluster, replicas int, a
 }
 
 func (b *bench) fakeProduce(ctx context.Context, acks int16) (r load.Result, err error) {
-	f, err := b.startFake() // a new one every time, because it keeps all records in memory
+	// A new one every time, because it keeps all records in memory.
+	kfake, address, err := proc.StartReady(exec.Command(b.kfake), helperLimit)
 	if err != nil {
-		return r, err
+		return r, fmt.Errorf("%w (make bench builds it)", err)
 	}
-	defer func() { err = errors.Join(err, f.close()) }()
-	return load.Produce(ctx, load.Target{Seeds: []string{f.addr}, Topic: topic, Acks: acks}, b.bytes)
+	defer func() { err = errors.Join(err, stopHelper(kfake)) }()
+	return load.Produce(ctx, load.Target{Seeds: []string{address}, Topic: topic, Acks: acks}, b.bytes)
 }
 
 // createTopic creates a topic with the usual number of partitions, and waits until all replicas are in sync.

@@ -13,11 +13,11 @@ import (
 	"os/exec"
 	"path/filepath"
 	"slices"
-	"strings"
 	"sync"
 	"syscall"
 	"time"
 
+	"cordwood/integration/internal/proc"
 	"cordwood/integration/load"
 )
 
@@ -32,9 +32,8 @@ const (
 
 // rawPipeline is a running leader with its two followers.
 type rawPipeline struct {
-	commands []*exec.Cmd
-	leashes  []io.Closer
-	address  string // of the leader
+	processes []*proc.Process
+	address   string // of the leader
 }
 
 // startRawPipeline starts the three processes. They end with their standard input.
@@ -62,35 +61,23 @@ func (r *rawPipeline) start(file, role string, followers ...string) (address str
 	if err != nil {
 		return "", err
 	}
-	cmd := exec.Command(self, append([]string{rawCommand, role, file}, followers...)...)
-	cmd.Stderr = os.Stderr
-	leash, err := cmd.StdinPipe()
-	if err != nil {
-		return "", err
+	p, address, err := proc.StartReady(exec.Command(self, append([]string{rawCommand, role, file}, followers...)...), helperLimit)
+	if err == nil {
+		r.processes = append(r.processes, p)
 	}
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		return "", err
-	}
-	if err := cmd.Start(); err != nil {
-		return "", err
-	}
-	r.commands, r.leashes = append(r.commands, cmd), append(r.leashes, leash)
-	line, err := bufio.NewReader(out).ReadString('\n')
-	return strings.TrimSpace(line), err
+	return address, err
 }
 
 func (r *rawPipeline) pids() (ids []int) {
-	for _, c := range r.commands {
-		ids = append(ids, c.Process.Pid)
+	for _, p := range r.processes {
+		ids = append(ids, p.Pid())
 	}
 	return ids
 }
 
 func (r *rawPipeline) close() {
-	for i, c := range r.commands {
-		_ = r.leashes[i].Close()
-		_ = c.Wait()
+	for _, p := range r.processes {
+		_ = stopHelper(p) // the others fail when the first has gone
 	}
 }
 

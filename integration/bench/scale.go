@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/wait"
 	"cordwood/integration/load"
 )
 
@@ -143,17 +144,18 @@ func awaitInSync(ctx context.Context, c *harness.Cluster, topics []scaleTopic) e
 	behind := func(p kmsg.MetadataResponseTopicPartition) bool { return p.Leader < 0 || len(p.ISR) < len(c.Nodes) }
 	for _, node := range k.SeedBrokers() {
 		for _, t := range topics {
-			for {
+			err := wait.Until(ctx, 200*time.Millisecond, func() error {
 				resp, err := metadataRequest(t.name).RequestWith(ctx, node)
 				if err != nil {
-					return err
+					return wait.Final(err)
 				}
-				if got := resp.Topics[0].Partitions; len(got) == t.partitions && !slices.ContainsFunc(got, behind) {
-					break
+				if got := resp.Topics[0].Partitions; len(got) != t.partitions || slices.ContainsFunc(got, behind) {
+					return fmt.Errorf("topic %s is not in sync", t.name)
 				}
-				if err := harness.Sleep(ctx, 200*time.Millisecond); err != nil {
-					return fmt.Errorf("topic %s is not in sync: %w", t.name, err)
-				}
+				return nil
+			})
+			if err != nil {
+				return err
 			}
 		}
 	}

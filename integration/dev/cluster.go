@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/wait"
 	"cordwood/integration/torture/nemesis"
 	"cordwood/transport/client"
 )
@@ -263,7 +264,7 @@ func (c *Cluster) awaitVoters(ctx context.Context) error {
 		return nil
 	}
 	for _, n := range c.nodes.Nodes {
-		for {
+		err := wait.Until(ctx, 2*pollInterval, func() error {
 			view, err := nemesis.Look(ctx, n.External)
 			voters := 0
 			for _, m := range view.Nodes {
@@ -271,12 +272,13 @@ func (c *Cluster) awaitVoters(ctx context.Context) error {
 					voters++
 				}
 			}
-			if voters >= raftVoters {
-				break
+			if voters < raftVoters {
+				return errors.Join(fmt.Errorf("node %d knows %d of %d Raft voters", n.ID, voters, raftVoters), err)
 			}
-			if late := harness.Sleep(ctx, 2*pollInterval); late != nil {
-				return fmt.Errorf("node %d knows %d of %d Raft voters: %w", n.ID, voters, raftVoters, errors.Join(late, err))
-			}
+			return nil
+		})
+		if err != nil {
+			return err
 		}
 	}
 	return nil

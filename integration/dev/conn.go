@@ -2,21 +2,20 @@ package dev
 
 import (
 	"bufio"
-	"bytes"
 	"context"
 	"encoding/binary"
 	"fmt"
-	"io"
 	"net"
 	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/integration/internal/frame"
 )
 
 const (
-	sizeBytes        = 4         // before each frame
 	maxRequestBytes  = 100 << 20 // the nodes' limits.request_max_bytes
 	maxResponseBytes = 1 << 30
 	maxPending       = 128 // requests of one connection that await their responses
@@ -62,48 +61,34 @@ func (c *Cluster) serveConn(client net.Conn, backend string) {
 	loops.Wait()
 }
 
-// readFrame returns a frame with its size. It allocates only for bytes that have arrived.
-func readFrame(r io.Reader, limit uint32) ([]byte, error) {
-	var frame bytes.Buffer
-	if _, err := io.CopyN(&frame, r, sizeBytes); err != nil {
-		return nil, err
-	}
-	size := binary.BigEndian.Uint32(frame.Bytes())
-	if size > limit {
-		return nil, fmt.Errorf("a frame of %d bytes exceeds the limit of %d", size, limit)
-	}
-	_, err := io.CopyN(&frame, r, int64(size))
-	return frame.Bytes(), err
-}
-
 // relayRequests ends with a half-close, so that the node still serves what it has received, including writes with acks=0.
 func (k *conn) relayRequests() {
 	defer func() { _ = k.node.(*net.TCPConn).CloseWrite() }()
 	for in := bufio.NewReader(k.client); ; {
-		frame, err := readFrame(in, maxRequestBytes)
-		if err != nil || !k.relayRequest(frame) {
+		raw, err := frame.Read(in, maxRequestBytes)
+		if err != nil || !k.relayRequest(raw) {
 			return
 		}
 	}
 }
 
 // relayRequest applies the fault that fires for a request, if any. It returns false if the connection must end.
-func (k *conn) relayRequest(frame []byte) bool {
-	q, err := decodeRequest(frame[sizeBytes:], k.cluster.directory.topicName)
+func (k *conn) relayRequest(raw []byte) bool {
+	q, err := decodeRequest(raw[frame.SizeBytes:], k.cluster.directory.topicName)
 	if err != nil {
-		return k.send(exchange{}, frame) // the node responds or closes the connection
+		return k.send(exchange{}, raw) // the node responds or closes the connection
 	}
 	x := exchange{request: q}
 	if fetch, ok := q.body.(*kmsg.FetchRequest); ok {
 		// Decline the fetch session (KIP-227), as a broker with a full cache does: incremental requests omit the partitions to match.
 		if fetch.SessionEpoch == 0 {
 			fetch.SessionEpoch = -1
-			frame = q.encode()
+			raw = q.encode()
 		}
 	}
 	f := k.cluster.faults.fire(q)
 	if f == nil {
-		return k.send(x, frame)
+		return k.send(x, raw)
 	}
 	k.cluster.onRequest(k.ctx, f, q)
 	switch f.Action {
@@ -120,7 +105,7 @@ func (k *conn) relayRequest(frame []byte) bool {
 		// With acks=0, Kafka reports an error by closing the connection.
 		return k.send(x, q.encode()) && q.expectsResponse()
 	}
-	return k.send(x, frame)
+	return k.send(x, raw)
 }
 
 // wait waits for the delay of a fault, unless that is cleared first.
@@ -132,7 +117,7 @@ func (k *conn) wait(f *fault) {
 	}
 }
 
-func (k *conn) send(x exchange, frame []byte) bool {
+func (k *conn) send(x exchange, raw []byte) bool {
 	if x.request == nil || x.request.expectsResponse() {
 		select {
 		case k.pending <- x:
@@ -143,18 +128,18 @@ func (k *conn) send(x exchange, frame []byte) bool {
 	if x.local {
 		return true
 	}
-	_, err := k.node.Write(frame)
+	_, err := k.node.Write(raw)
 	return err == nil
 }
 
 func (k *conn) readResponses(responses chan<- []byte) {
 	for in := bufio.NewReader(k.node); ; {
-		frame, err := readFrame(in, maxResponseBytes)
+		raw, err := frame.Read(in, maxResponseBytes)
 		if err != nil {
 			return
 		}
 		select {
-		case responses <- frame:
+		case responses <- raw:
 		case <-k.ctx.Done():
 			return
 		}
@@ -164,7 +149,7 @@ func (k *conn) readResponses(responses chan<- []byte) {
 func (k *conn) relayResponses(responses <-chan []byte, nodeClosed <-chan struct{}) {
 	for {
 		var x exchange
-		var frame []byte
+		var raw []byte
 		select {
 		case x = <-k.pending:
 		case <-nodeClosed:
@@ -172,7 +157,7 @@ func (k *conn) relayResponses(responses <-chan []byte, nodeClosed <-chan struct{
 		}
 		if !x.local {
 			select {
-			case frame = <-responses:
+			case raw = <-responses:
 			case <-nodeClosed:
 				return
 			}
@@ -181,27 +166,27 @@ func (k *conn) relayResponses(responses <-chan []byte, nodeClosed <-chan struct{
 			k.wait(x.drop)
 			return // a later response on this connection would be out of order
 		}
-		frame, err := k.response(x, frame)
+		raw, err := k.response(x, raw)
 		if err != nil {
 			k.cluster.event("closing a connection: %v", err)
 			return
 		}
-		if _, err := k.client.Write(frame); err != nil {
+		if _, err := k.client.Write(raw); err != nil {
 			return
 		}
 	}
 }
 
 // response returns the frame for the client, given the node's. There is none from the node if the exchange is local.
-func (k *conn) response(x exchange, frame []byte) ([]byte, error) {
+func (k *conn) response(x exchange, raw []byte) ([]byte, error) {
 	q := x.request
 	if q == nil || x.edit == nil && !namesNodes(q.body) {
-		return frame, nil
+		return raw, nil
 	}
 	resp := q.body.ResponseKind()
 	if !x.local {
-		r := kbin.Reader{Src: frame}
-		r.Span(sizeBytes + 4) // and the correlation id
+		r := kbin.Reader{Src: raw}
+		r.Span(frame.SizeBytes + 4) // and the correlation id
 		if resp.IsFlexible() {
 			kmsg.SkipTags(&r)
 		}
@@ -213,13 +198,13 @@ func (k *conn) response(x exchange, frame []byte) ([]byte, error) {
 	if x.edit != nil {
 		x.edit(resp)
 	} else if !changed {
-		return frame, nil
+		return raw, nil
 	}
-	frame = kbin.AppendInt32(make([]byte, sizeBytes), q.correlation)
+	raw = kbin.AppendInt32(make([]byte, frame.SizeBytes), q.correlation)
 	if resp.IsFlexible() {
-		frame = append(frame, 0) // no tagged fields in the header
+		raw = append(raw, 0) // no tagged fields in the header
 	}
-	frame = resp.AppendTo(frame)
-	binary.BigEndian.PutUint32(frame, uint32(len(frame)-sizeBytes))
-	return frame, nil
+	raw = resp.AppendTo(raw)
+	binary.BigEndian.PutUint32(raw, uint32(len(raw)-frame.SizeBytes))
+	return raw, nil
 }

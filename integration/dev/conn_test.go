@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/integration/internal/frame"
 )
 
 // proxied returns a cluster whose only proxy is in front of kfake.
@@ -55,12 +57,12 @@ func TestInjectedResponsesKeepTheirPlaceInThePipeline(t *testing.T) {
 	_, err := conn.Write(pipeline)
 	require.NoError(t, err)
 	for i, injected := range []bool{false, true, true, false} {
-		frame, err := readFrame(conn, maxResponseBytes)
+		raw, err := frame.Read(conn, maxResponseBytes)
 		require.NoError(t, err)
-		require.EqualValues(t, i, binary.BigEndian.Uint32(frame[4:]))
-		require.Equal(t, injected, int16(binary.BigEndian.Uint16(frame[8:])) == kerr.RebalanceInProgress.Code)
+		require.EqualValues(t, i, binary.BigEndian.Uint32(raw[4:]))
+		require.Equal(t, injected, int16(binary.BigEndian.Uint16(raw[8:])) == kerr.RebalanceInProgress.Code)
 	}
-	_, err = readFrame(conn, maxResponseBytes)
+	_, err = frame.Read(conn, maxResponseBytes)
 	require.ErrorIs(t, err, io.EOF)
 }
 

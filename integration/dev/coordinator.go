@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/wait"
 	"cordwood/transport/client"
 )
 
@@ -100,22 +101,20 @@ func removeMember(ctx context.Context, admin *client.Client, group, memberID str
 // rebalance has an extra member join the group and leave again. It returns when the rebalance has begun: the members may be waiting
 // for this call.
 func (c *Cluster) rebalance(ctx context.Context, admin *client.Client, group string) error {
-	for {
+	return wait.Until(ctx, pollInterval, func() error {
 		g, err := describeGroup(ctx, admin, group)
 		switch {
 		case err != nil:
-			return err
+			return wait.Final(err)
 		case g.consumer != nil:
-			return c.visitConsumerGroup(ctx, admin, g.consumer)
+			return wait.Final(c.visitConsumerGroup(ctx, admin, g.consumer))
 		case g.classic.State == "Stable":
-			return visitClassicGroup(ctx, admin, g.classic)
+			return wait.Final(visitClassicGroup(ctx, admin, g.classic))
 		case g.classic.State == "PreparingRebalance":
 			return nil
 		}
-		if err := harness.Sleep(ctx, pollInterval); err != nil {
-			return fmt.Errorf("group %q stays in the state %s: %w", group, g.classic.State, err)
-		}
-	}
+		return fmt.Errorf("group %q stays in the state %s", group, g.classic.State)
+	})
 }
 
 // visitClassicGroup joins with the metadata of an existing member, which the group's assignor can parse whatever its protocol.
@@ -133,18 +132,16 @@ func visitClassicGroup(ctx context.Context, admin *client.Client, g *kmsg.Descri
 	}
 	join.MemberID = first.MemberID
 	go func() { _, _ = join.RequestWith(ctx, admin) }() // parked until the member leaves, or ctx ends
-	for {
+	return wait.Until(ctx, pollInterval, func() error {
 		now, err := describeGroup(ctx, admin, g.Group)
 		if err != nil {
-			return err
+			return wait.Final(err)
 		}
-		if slices.ContainsFunc(now.members, func(m groupMember) bool { return m.id == first.MemberID }) {
-			return removeMember(ctx, admin, g.Group, first.MemberID)
+		if !slices.ContainsFunc(now.members, func(m groupMember) bool { return m.id == first.MemberID }) {
+			return fmt.Errorf("an extra member could not join group %q", g.Group)
 		}
-		if err := harness.Sleep(ctx, pollInterval); err != nil {
-			return fmt.Errorf("an extra member could not join group %q: %w", g.Group, err)
-		}
-	}
+		return wait.Final(removeMember(ctx, admin, g.Group, first.MemberID))
+	})
 }
 
 // visitConsumerGroup joins a KIP-848 group. Its members notice only partitions that move, so the visitor stays until it has some.
@@ -194,29 +191,30 @@ func fenceProducer(ctx context.Context, admin *client.Client, id string) error {
 	}
 	req := kmsg.NewPtrInitProducerIDRequest()
 	req.TransactionalID, req.TransactionTimeoutMillis = &id, transactionTimeoutMillis
-	for {
+	return wait.Until(ctx, pollInterval, func() error {
 		resp, err := req.RequestWith(ctx, admin)
 		if err != nil {
-			return err
+			return wait.Final(err)
 		}
-		if resp.ErrorCode != kerr.ConcurrentTransactions.Code {
-			return kerr.ErrorForCode(resp.ErrorCode)
+		if resp.ErrorCode == kerr.ConcurrentTransactions.Code {
+			return fmt.Errorf("the transaction of %q is not aborted yet", id)
 		}
-		if err := harness.Sleep(ctx, pollInterval); err != nil {
-			return fmt.Errorf("the transaction of %q is not aborted yet: %w", id, err)
-		}
-	}
+		return wait.Final(kerr.ErrorForCode(resp.ErrorCode))
+	})
 }
 
 // findCoordinator returns the node that coordinates a key. The first call for a key type creates its internal topic.
-func findCoordinator(ctx context.Context, admin *client.Client, keyType int8, key string) (int, error) {
-	for {
+func findCoordinator(ctx context.Context, admin *client.Client, keyType int8, key string) (node int, err error) {
+	err = wait.Until(ctx, pollInterval, func() error {
 		resp, err := (&kmsg.FindCoordinatorRequest{CoordinatorType: keyType, CoordinatorKey: key}).RequestWith(ctx, admin)
 		if err != nil {
-			return 0, err
+			return wait.Final(err)
 		}
-		if err = kerr.ErrorForCode(resp.ErrorCode); !kerr.IsRetriable(err) || harness.Sleep(ctx, pollInterval) != nil {
-			return int(resp.NodeID), err
+		node = int(resp.NodeID)
+		if err = kerr.ErrorForCode(resp.ErrorCode); kerr.IsRetriable(err) {
+			return err
 		}
-	}
+		return wait.Final(err)
+	})
+	return node, err
 }

@@ -9,6 +9,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/integration/internal/frame"
 )
 
 func nameByID(id [16]byte) string { return string(id[:1]) }
@@ -67,7 +69,7 @@ func TestEveryErrorReachesTheClient(t *testing.T) {
 		for _, e := range slices.Concat(codes.item, codes.request) {
 			for version := range key.Request().MaxVersion() + 1 {
 				name := fmt.Sprintf("%s v%d %s", key.Name(), version, e.Message)
-				q, err := decodeRequest(sampleRequest(key, version).encode()[sizeBytes:], nameByID)
+				q, err := decodeRequest(sampleRequest(key, version).encode()[frame.SizeBytes:], nameByID)
 				require.NoError(t, err, name)
 				spec := Spec{Action: actionError, API: key.Name(), Error: e.Message}
 				perItem := slices.Contains(codes.item, e)
@@ -136,7 +138,7 @@ func TestErrorsDependOnTheVersionAndTheEpochs(t *testing.T) {
 		{&kmsg.ConsumerGroupHeartbeatRequest{MemberID: "m"}, kerr.FencedMemberEpoch, false},
 		{&kmsg.ConsumerGroupHeartbeatRequest{MemberID: "m", MemberEpoch: 1}, kerr.FencedMemberEpoch, true},
 	} {
-		q, err := decodeRequest((&request{body: tc.body}).encode()[sizeBytes:], nameByID)
+		q, err := decodeRequest((&request{body: tc.body}).encode()[frame.SizeBytes:], nameByID)
 		require.NoError(t, err)
 		r, err := compile(Spec{Action: actionError, API: q.key().Name(), Error: tc.err.Message}, testAPIs)
 		require.NoError(t, err)
@@ -202,22 +204,22 @@ func FuzzRequest(f *testing.F) {
 	for key := range kmsg.Key(kmsg.MaxKey + 1) {
 		if req := key.Request(); req != nil {
 			matchFields(key)
-			f.Add(sampleRequest(key, 0).encode()[sizeBytes:])
-			f.Add(sampleRequest(key, req.MaxVersion()).encode()[sizeBytes:])
+			f.Add(sampleRequest(key, 0).encode()[frame.SizeBytes:])
+			f.Add(sampleRequest(key, req.MaxVersion()).encode()[frame.SizeBytes:])
 		}
 	}
-	f.Fuzz(func(t *testing.T, frame []byte) {
-		q, err := decodeRequest(frame, nameByID)
+	f.Fuzz(func(t *testing.T, raw []byte) {
+		q, err := decodeRequest(raw, nameByID)
 		if err != nil {
 			return
 		}
 		_, _, _, _ = q.groups(), q.transactionalIDs(), q.items(), q.memberID()
 		codes := errorCodes[q.key()]
 		for _, e := range slices.Concat(codes.item, codes.request) {
-			if q, _ = decodeRequest(frame, nameByID); canReturn(q, e) {
+			if q, _ = decodeRequest(raw, nameByID); canReturn(q, e) {
 				edit, _ := injectError(q, &rule{err: e})
 				edit(q.body.ResponseKind())
-				_, err := decodeRequest(q.encode()[sizeBytes:], nameByID)
+				_, err := decodeRequest(q.encode()[frame.SizeBytes:], nameByID)
 				require.NoError(t, err)
 			}
 		}

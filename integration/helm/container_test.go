@@ -11,6 +11,8 @@ import (
 	"path/filepath"
 	"reflect"
 	"syscall"
+
+	"cordwood/integration/internal/proc"
 )
 
 const (
@@ -29,7 +31,7 @@ type sandbox struct {
 	host    int    // last byte of its address
 	dir     string // holds "image", the writable view of the root; "root", which the container sees; and "net", the namespace
 
-	process   *os.Process                  // of the latest container; guarded by kubelet.mu
+	process   *proc.Process                // of the latest container; guarded by kubelet.mu
 	projected map[string]map[string][]byte // current files of each volume but the claim
 }
 
@@ -156,26 +158,13 @@ func (s *sandbox) command(args ...string) (*exec.Cmd, error) {
 	return cmd, err
 }
 
-// start starts the container. The channel receives its exit code.
-func (s *sandbox) start() (*os.Process, <-chan int, error) {
+// start starts the container.
+func (s *sandbox) start() (*proc.Process, error) {
 	cmd, err := s.command(s.Spec.Containers[0].Args...)
 	if err != nil {
-		return nil, nil, err
+		return nil, err
 	}
-	log, err := os.OpenFile(s.release.logFile(s.Metadata.Name), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o644)
-	if err != nil {
-		return nil, nil, err
-	}
-	cmd.Stdout, cmd.Stderr = log, log
-	if err := errors.Join(cmd.Start(), log.Close()); err != nil {
-		return nil, nil, err
-	}
-	exited := make(chan int, 1)
-	go func() {
-		_ = cmd.Wait() // only the exit code matters
-		exited <- cmd.ProcessState.ExitCode()
-	}()
-	return cmd.Process, exited, nil
+	return proc.Start(cmd, s.release.logFile(s.Metadata.Name))
 }
 
 // terminated returns the state of a container that has exited.

@@ -4,6 +4,7 @@ package helm
 
 import (
 	"bytes"
+	"context"
 	"crypto/rand"
 	"crypto/tls"
 	"crypto/x509"
@@ -22,6 +23,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/integration/internal/proc"
+	"cordwood/integration/internal/wait"
 	"cordwood/transport/certs"
 )
 
@@ -90,13 +93,9 @@ var controlPlane = sync.OnceValues(func() (*apiClient, error) {
 	if err != nil {
 		return nil, err
 	}
-	for deadline := time.Now().Add(maxWait); ; time.Sleep(500 * time.Millisecond) {
-		if err = c.do(http.MethodGet, "/readyz", nil, nil); err == nil {
-			break
-		}
-		if time.Now().After(deadline) {
-			return nil, err
-		}
+	err = wait.For(context.Background(), maxWait, 500*time.Millisecond, func() error { return c.do(http.MethodGet, "/readyz", nil, nil) })
+	if err != nil {
+		return nil, err
 	}
 	return c, startDaemon("kube-controller-manager", "--kubeconfig=kubeconfig", "--leader-elect=false", "--secure-port=0",
 		"--controllers=statefulset,disruption,serviceaccount")
@@ -133,17 +132,14 @@ func trusting(ca *certs.Authority) *tls.Config {
 }
 
 func startDaemon(name string, args ...string) error {
-	log, err := os.Create(filepath.Join(workDir, name+".log"))
+	cmd := exec.Command(name, args...)
+	cmd.Dir = workDir
+	daemon, err := proc.Start(cmd, filepath.Join(workDir, name+".log"))
 	if err != nil {
 		return err
 	}
-	cmd := exec.Command(name, args...)
-	cmd.Dir, cmd.Stdout, cmd.Stderr = workDir, log, log
-	if err := errors.Join(cmd.Start(), log.Close()); err != nil {
-		return err
-	}
 	go func() {
-		fmt.Printf("%s has exited: %v\n", name, cmd.Wait())
+		fmt.Printf("%s has exited: %v\n", name, daemon.Err())
 		os.Exit(1) // every test would only wait for its deadline
 	}()
 	return nil

@@ -128,12 +128,12 @@ func (k *kubelet) runToCompletion(s *sandbox) error {
 	if err := s.create(); err != nil {
 		return err
 	}
-	_, exited, err := s.start()
+	process, err := s.start()
 	if err != nil {
 		return err
 	}
 	phase := "Succeeded"
-	if <-exited != 0 {
+	if process.ExitCode() != 0 {
 		phase = "Failed"
 	}
 	return errors.Join(s.disconnect(), k.setStatus(s, object{"phase": phase}))
@@ -141,7 +141,7 @@ func (k *kubelet) runToCompletion(s *sandbox) error {
 
 // runContainer runs the container until it exits or ctx ends.
 func (k *kubelet) runContainer(ctx context.Context, s *sandbox) error {
-	process, exited, err := s.start()
+	process, err := s.start()
 	if err != nil {
 		return err
 	}
@@ -157,8 +157,8 @@ func (k *kubelet) runContainer(ctx context.Context, s *sandbox) error {
 		}
 	})
 	select {
-	case code := <-exited:
-		state, err := s.terminated(code)
+	case <-process.Exited():
+		state, err := s.terminated(process.ExitCode())
 		status := object{"name": "cordwood", "state": object{"waiting": object{"reason": "CrashLoopBackOff"}}, "lastState": state}
 		err = errors.Join(err, k.setStatus(s, object{"containerStatuses": []object{status}}))
 		k.locked(func() { k.exits[s.Metadata.Name]++ })
@@ -169,20 +169,15 @@ func (k *kubelet) runContainer(ctx context.Context, s *sandbox) error {
 	var crash bool
 	k.locked(func() { onStop, crash = k.onStop, k.crash })
 	if crash || k.t.Context().Err() != nil {
-		_ = process.Kill() // it may just have exited
-		<-exited
-		return nil
+		return process.Kill()
 	}
 	if onStop != nil {
 		onStop(s.Metadata.Name)
 	}
-	_ = process.Signal(syscall.SIGTERM)
-	select {
-	case <-exited:
-		return nil
-	case <-time.After(time.Duration(s.Spec.TerminationGracePeriodSeconds) * time.Second):
-		return errors.Join(fmt.Errorf("%s did not stop within its grace period", s.Metadata.Name), process.Kill())
+	if err := process.Stop(syscall.SIGTERM, time.Duration(s.Spec.TerminationGracePeriodSeconds)*time.Second); err != nil {
+		return fmt.Errorf("stop %s within its grace period: %w", s.Metadata.Name, err)
 	}
+	return nil
 }
 
 // probe runs the container's probes until ctx ends. A failed startup or liveness probe fails the test.

@@ -3,6 +3,7 @@
 package helm
 
 import (
+	"context"
 	"errors"
 	"flag"
 	"fmt"
@@ -15,6 +16,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"cordwood/integration/internal/wait"
 )
 
 const (
@@ -119,13 +122,7 @@ func valuesFlag(t *testing.T, values string) string {
 // eventually waits until f returns nil.
 func eventually(t *testing.T, what string, f func() error) {
 	t.Helper()
-	for deadline := time.Now().Add(maxWait); ; time.Sleep(200 * time.Millisecond) {
-		err := f()
-		if err == nil {
-			return
-		}
-		require.False(t, time.Now().After(deadline), "not within %s: %s: %v", maxWait, what, err)
-	}
+	require.NoError(t, wait.For(context.Background(), maxWait, 200*time.Millisecond, f), what)
 }
 
 // unless returns an error unless ok.

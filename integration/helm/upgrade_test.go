@@ -7,6 +7,7 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"syscall"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -88,7 +89,7 @@ func (c *cluster) exitsOf(id int) (n int) {
 // crashContainer kills the process of a pod, which the kubelet then restarts.
 func (c *cluster) crashContainer(id int) {
 	exits, s := c.exitsOf(id), c.sandbox(podName(id))
-	c.locked(func() { require.NoError(c.t, s.process.Kill()) })
+	c.locked(func() { require.NoError(c.t, s.process.Signal(syscall.SIGKILL)) })
 	eventually(c.t, "the container exits", func() error { return unless(c.exitsOf(id) > exits, "not yet") })
 }
 

@@ -16,6 +16,8 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/proc"
+	"cordwood/integration/internal/wait"
 )
 
 // Speedup divides every "for" and every range in the rules. Thresholds are unchanged.
@@ -49,12 +51,10 @@ func StartPrometheus(t testing.TB, binary string, alerts []Alert) *Prometheus {
 	cmd := exec.Command(binary, "--config.file", filepath.Join(p.dir, "prometheus.yml"), "--storage.tsdb.path", filepath.Join(p.dir, "data"),
 		"--web.listen-address", p.address, "--log.level", "warn")
 	cmd.Stderr = os.Stderr
-	require.NoError(t, cmd.Start())
-	t.Cleanup(func() {
-		_ = cmd.Process.Kill()
-		_ = cmd.Wait()
-	})
-	require.Eventually(t, func() bool { return p.get("rules", new(any)) == nil }, time.Minute, 100*time.Millisecond, "Prometheus is ready")
+	server, err := proc.Start(cmd, "")
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, server.Kill()) })
+	require.NoError(t, wait.For(t.Context(), time.Minute, 100*time.Millisecond, func() error { return p.get("rules", new(any)) }))
 	return p
 }
 

@@ -2,7 +2,6 @@ package main
 
 import (
 	"reflect"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
@@ -106,9 +105,13 @@ func (r *run) beat(group, member string, a *kmsg.ConsumerGroupHeartbeatResponse)
 // waitForAssignment sends heartbeats until the assignment of the member is the awaited one, and records it.
 func (r *run) waitForAssignment(step, group, member string, a *kmsg.ConsumerGroupHeartbeatResponse,
 	awaited func(*kmsg.ConsumerGroupHeartbeatResponse) bool) {
-	for end := time.Now().Add(r.wait); a.ErrorCode == 0 && !awaited(a) && time.Now().Before(end); time.Sleep(30 * time.Millisecond) {
-		r.beat(group, member, a)
-	}
+	poll(r.wait, pollInterval, func() bool {
+		done := a.ErrorCode != 0 || awaited(a)
+		if !done {
+			r.beat(group, member, a)
+		}
+		return done
+	})
 	r.sortResponse(a)
 	r.record(Step{Name: step, API: "ConsumerGroupHeartbeat", Version: 1, Answer: r.normal("", reflect.ValueOf(a.Assignment))})
 }
@@ -120,23 +123,19 @@ func (r *run) waitForPartitions(step, group, member string, a *kmsg.ConsumerGrou
 
 // settle calls the functions that send heartbeats until the group is stable.
 func (r *run) settle(group string, beats ...func()) {
-	for end := time.Now().Add(r.wait); time.Now().Before(end); time.Sleep(30 * time.Millisecond) {
+	poll(r.wait, pollInterval, func() bool {
 		for _, b := range beats {
 			b()
 		}
 		d, ok := r.requestUnrecorded(1, describeConsumerGroups(group)).(*kmsg.ConsumerGroupDescribeResponse)
-		if !ok || len(d.Groups) != 1 || d.Groups[0].State == "Stable" {
-			return
-		}
-	}
+		return !ok || len(d.Groups) != 1 || d.Groups[0].State == "Stable"
+	})
 }
 
 // until calls done until it returns true. The scenario stops if that takes too long.
 func (r *run) until(what string, done func() bool) {
-	for end := time.Now().Add(r.wait); !done(); time.Sleep(30 * time.Millisecond) {
-		if time.Now().After(end) {
-			panic("waited in vain until " + what)
-		}
+	if !poll(r.wait, pollInterval, done) {
+		panic("waited in vain until " + what)
 	}
 }
 

@@ -13,10 +13,12 @@ import (
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/integration/internal/frame"
 )
 
-// A frame is one recorded request, without its size.
-type frame struct {
+// recordedRequest is one request frame, without its size.
+type recordedRequest struct {
 	Conn    int    `json:"conn"`
 	API     string `json:"api"`
 	Version int16  `json:"version"`
@@ -46,14 +48,14 @@ func proxy(listen, to, out string) {
 		go func(conn int) {
 			defer func() { _ = b.Close() }()
 			for {
-				raw, err := readFrame(c)
+				request, err := frame.Read(c, maxFrameBytes)
 				if err != nil {
 					return
 				}
 				mu.Lock()
-				must(e.Encode(describe(conn, raw)))
+				must(e.Encode(describe(conn, request[frame.SizeBytes:])))
 				mu.Unlock()
-				if _, err := b.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(raw))), raw...)); err != nil {
+				if _, err := b.Write(request); err != nil {
 					return
 				}
 			}
@@ -61,22 +63,8 @@ func proxy(listen, to, out string) {
 	}
 }
 
-func readFrame(c io.Reader) ([]byte, error) {
-	var size [4]byte
-	if _, err := io.ReadFull(c, size[:]); err != nil {
-		return nil, err
-	}
-	n := binary.BigEndian.Uint32(size[:])
-	if n > 100<<20 {
-		return nil, fmt.Errorf("frame of %d bytes is too large", n)
-	}
-	b := make([]byte, n)
-	_, err := io.ReadFull(c, b)
-	return b, err
-}
-
-func describe(conn int, raw []byte) frame {
-	fr := frame{Conn: conn, Bytes: hex.EncodeToString(raw)}
+func describe(conn int, raw []byte) recordedRequest {
+	fr := recordedRequest{Conn: conn, Bytes: hex.EncodeToString(raw)}
 	if len(raw) >= 10 {
 		fr.API = kmsg.NameForKey(int16(binary.BigEndian.Uint16(raw)))
 		fr.Version = int16(binary.BigEndian.Uint16(raw[2:]))
@@ -97,7 +85,7 @@ func replay(addr, file string) {
 	sc.Buffer(nil, 200<<20)
 	n, bad := 0, 0
 	for sc.Scan() {
-		var fr frame
+		var fr recordedRequest
 		must(json.Unmarshal(sc.Bytes(), &fr))
 		raw, err := hex.DecodeString(fr.Bytes)
 		must(err)
@@ -134,12 +122,12 @@ func exchangeFrame(c net.Conn, raw []byte) string {
 	if _, err := c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(raw))), raw...)); err != nil {
 		return err.Error()
 	}
-	b, err := readFrame(c)
+	b, err := frame.Read(c, maxFrameBytes)
 	if err != nil {
 		return err.Error()
 	}
 	resp := req.ResponseKind()
-	body := b[4:]
+	body := b[responseHeaderBytes:]
 	if resp.IsFlexible() && key != 18 {
 		body = body[1:]
 	}

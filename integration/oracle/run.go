@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"io"
 	"net"
 	"reflect"
 	"slices"
@@ -19,6 +18,9 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/integration/internal/frame"
+	"cordwood/integration/internal/wait"
 )
 
 // A Step is one request and its response, with values that differ from run to run replaced by tokens.
@@ -116,6 +118,19 @@ func (r *run) pass(d time.Duration) {
 		return
 	}
 	r.skip(d)
+}
+
+// pollInterval is the usual pause between two requests that wait for a change.
+const pollInterval = 30 * time.Millisecond
+
+// poll calls done until it returns true, and reports whether that happened within limit.
+func poll(limit, interval time.Duration, done func() bool) bool {
+	return wait.For(context.Background(), limit, interval, func() error {
+		if !done() {
+			return errors.New("not yet")
+		}
+		return nil
+	}) == nil
 }
 
 // connect connects to an address within five seconds.
@@ -242,33 +257,35 @@ func outcome(b []byte, err error) any {
 	}
 }
 
-func (r *run) exchange(step string, key, v int16, frame []byte, resp kmsg.Response) kmsg.Response {
+const (
+	maxFrameBytes       = 100 << 20
+	responseHeaderBytes = frame.SizeBytes + 4 // the size and the correlation id
+)
+
+func (r *run) exchange(step string, key, v int16, request []byte, resp kmsg.Response) kmsg.Response {
 	c := r.dial()
 	_ = c.SetDeadline(time.Now().Add(r.wait))
-	st := Step{Name: step, Version: v, Request: cut(frame)}
+	st := Step{Name: step, Version: v, Request: cut(request)}
 	if key >= 0 {
 		st.API = kmsg.NameForKey(key)
 	}
-	if _, err := c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...)); err != nil {
+	if _, err := c.Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(request))), request...)); err != nil {
 		st.Answer = map[string]any{"closed": true}
 		r.record(st)
 		r.close()
 		return nil
 	}
-	var size [4]byte
-	if _, err := io.ReadFull(c, size[:]); err != nil {
+	b, err := frame.Read(c, maxFrameBytes)
+	if err != nil {
 		st.Answer = outcome(nil, err)
+		if len(b) >= frame.SizeBytes {
+			st.Answer = map[string]any{"cut": true}
+		}
 		r.record(st)
 		r.close()
 		return nil
 	}
-	b := make([]byte, binary.BigEndian.Uint32(size[:]))
-	if _, err := io.ReadFull(c, b); err != nil {
-		st.Answer = map[string]any{"cut": true}
-		r.record(st)
-		r.close()
-		return nil
-	}
+	b = b[frame.SizeBytes:]
 	if resp == nil {
 		st.Answer = map[string]any{"bytes": hex.EncodeToString(b)}
 		r.record(st)

@@ -3,6 +3,7 @@ package main
 import (
 	"fmt"
 	"math"
+	"slices"
 	"strings"
 	"time"
 
@@ -441,14 +442,10 @@ func txnTimeout(r *run) {
 	r.add("adds a partition", 3, p, topic, 0)
 	r.write("writes", 9, p, topic, txnBatch(p, 0, "a"))
 	// Brokers check for expired transactions every ten seconds.
-	end := time.Now().Add(20 * time.Second)
-	for time.Now().Before(end) {
+	poll(20*time.Second, 200*time.Millisecond, func() bool {
 		a, ok := r.requestUnrecorded(0, describeTransactions(txn)).(*kmsg.DescribeTransactionsResponse)
-		if !ok || len(a.TransactionStates) != 1 || a.TransactionStates[0].State != "Ongoing" && a.TransactionStates[0].State != "PrepareAbort" {
-			break
-		}
-		time.Sleep(200 * time.Millisecond)
-	}
+		return !ok || len(a.TransactionStates) != 1 || !slices.Contains([]string{"Ongoing", "PrepareAbort"}, a.TransactionStates[0].State)
+	})
 	r.stable(topic, 2)
 	r.query("a description after the timeout", 0, describeTransactions(txn))
 	r.compare("after the timeout", topic)

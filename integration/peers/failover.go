@@ -9,6 +9,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cordwood/integration/internal/wait"
 	"cordwood/integration/load"
 	"cordwood/transport/client"
 )
@@ -125,21 +126,14 @@ func (w *writer) longestGap(ctx context.Context, kill func() error) (time.Durati
 }
 
 func (w *writer) until(ctx context.Context, cond func() bool) error {
-	tick := time.NewTicker(5 * time.Millisecond)
-	defer tick.Stop()
-	for {
+	return wait.Until(ctx, 5*time.Millisecond, func() error {
 		w.mu.Lock()
-		ok := cond()
-		w.mu.Unlock()
-		if ok {
-			return nil
+		defer w.mu.Unlock()
+		if !cond() {
+			return errors.New("acknowledgements are missing")
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return fmt.Errorf("wait for acknowledgements: %w", ctx.Err())
-		}
-	}
+		return nil
+	})
 }
 
 func (w *writer) write(ctx context.Context) error {

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/wait"
 	"cordwood/integration/load"
 	"cordwood/integration/systems"
 )
@@ -260,13 +261,11 @@ func deleteTopics(ctx context.Context, c cluster) error {
 	if err := errors.Join(err, deleted.Error()); err != nil {
 		return fmt.Errorf("delete topics: %w", err)
 	}
-	for {
+	return wait.Until(ctx, 200*time.Millisecond, func() error {
 		left, err := filepath.Glob(filepath.Join(c.dir, "*", "data", topicPrefix+"*"))
-		if err != nil || len(left) == 0 {
-			return err
+		if len(left) > 0 {
+			return fmt.Errorf("%s is not deleted", left[0])
 		}
-		if err := harness.Sleep(ctx, 200*time.Millisecond); err != nil {
-			return fmt.Errorf("wait for the deletion of %s: %w", left[0], err)
-		}
-	}
+		return wait.Final(err)
+	})
 }

@@ -1,7 +1,6 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"encoding/json"
 	"errors"
@@ -9,7 +8,6 @@ import (
 	"io"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"slices"
 	"strconv"
 	"strings"
@@ -19,12 +17,16 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cordwood/integration/harness"
+	"cordwood/integration/internal/proc"
 	"cordwood/integration/load"
+	"cordwood/integration/systems"
 )
 
 // startupTopic is the one that the kfake binary has. The others create it on first use.
 const startupTopic = "bench"
+
+// startupLimit bounds one sample, and the stop after it.
+const startupLimit = 5 * time.Minute
 
 // testBroker is a started broker for tests.
 type testBroker struct {
@@ -48,19 +50,16 @@ func startup(ctx context.Context, out io.Writer, opt options, kfake string) erro
 	if err := exec.CommandContext(ctx, opt.kafka, "install").Run(); err != nil {
 		return fmt.Errorf("%s install: %w", opt.kafka, err)
 	}
-	ports, err := harness.FreePorts(22) // kafka.sh needs a range
-	if err != nil {
-		return err
-	}
 	w := tabwriter.NewWriter(out, 0, 8, 2, ' ', 0)
 	fmt.Fprintln(w, "BROKER\tNODES\tREADY\tFIRST RECORD\tMIN\tMAX\tLARGEST NODE, RESIDENT\tALL PROCESSES, ANONYMOUS")
 	for _, nodes := range []int{1, 3} {
 		for _, b := range []struct {
 			name  string
 			start starter
-		}{{"cordwood dev", startDev(opt.binary)}, {"kfake", startKfake(kfake)}, {"Apache Kafka", startKafka(opt.kafka, ports[0])}} {
+		}{{"cordwood dev", startDev(opt.binary)}, {"kfake", startKfake(kfake)}, {"Apache Kafka", startKafka(opt.kafka)}} {
 			samples := make([]startupSample, max(opt.rounds, 1))
 			for i := range samples {
+				var err error
 				if samples[i], err = measureStartup(ctx, opt.dir, nodes, b.start); err != nil {
 					return fmt.Errorf("%s with %d nodes: %w", b.name, nodes, err)
 				}
@@ -75,7 +74,7 @@ func startup(ctx context.Context, out io.Writer, opt options, kfake string) erro
 }
 
 func measureStartup(ctx context.Context, parent string, nodes int, start starter) (s startupSample, err error) {
-	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, startupLimit)
 	defer cancel()
 	dir, err := os.MkdirTemp(parent, "startup-")
 	if err != nil {
@@ -127,47 +126,24 @@ func (b *testBroker) memory() (largestNode, anonymous int64, err error) {
 	return largestNode, anonymous, err
 }
 
-// startWithLine starts a program that prints one line when it is ready, and returns a function that ends it.
-func startWithLine(cmd *exec.Cmd) (line []byte, stop func() error, err error) {
-	cmd.Stderr = os.Stderr
-	if _, err := cmd.StdinPipe(); err != nil { // kfake runs until its input ends
-		return nil, nil, err
-	}
-	out, err := cmd.StdoutPipe()
-	if err != nil {
-		return nil, nil, err
-	}
-	if err := cmd.Start(); err != nil {
-		return nil, nil, err
-	}
-	stop = func() error {
-		err := cmd.Process.Signal(syscall.SIGTERM)
-		_ = cmd.Wait() // reports the signal
-		return err
-	}
-	if line, err = bufio.NewReader(out).ReadBytes('\n'); err != nil {
-		return nil, nil, errors.Join(err, stop())
-	}
-	return line, stop, nil
-}
-
 func startDev(binary string) starter {
 	return func(ctx context.Context, dir string, nodes int) (*testBroker, error) {
 		cmd := exec.CommandContext(ctx, binary, "dev", "--port", "0", "-o", "json", "--nodes", strconv.Itoa(nodes))
 		cmd.Env = append(os.Environ(), "TMPDIR="+dir)
-		line, stop, err := startWithLine(cmd)
+		p, line, err := proc.StartReady(cmd, startupLimit)
 		if err != nil {
 			return nil, err
 		}
+		stop := func() error { return p.Stop(syscall.SIGTERM, startupLimit) }
 		var ready struct{ Brokers []string }
-		if err := json.Unmarshal(line, &ready); err != nil {
+		if err := json.Unmarshal([]byte(line), &ready); err != nil {
 			return nil, errors.Join(err, stop())
 		}
 		return &testBroker{
 			seeds: ready.Brokers, stop: stop, nodes: func() ([]int, error) { return load.ProcessesNaming("--config\x00" + dir) },
 			helpers: func() ([]int, error) {
 				guard, err := load.ProcessesNaming("dev-guard\x00" + dir)
-				return append(guard, cmd.Process.Pid), err
+				return append(guard, p.Pid()), err
 			},
 		}, nil
 	}
@@ -175,30 +151,21 @@ func startDev(binary string) starter {
 
 func startKfake(binary string) starter {
 	return func(ctx context.Context, _ string, nodes int) (*testBroker, error) {
-		cmd := exec.CommandContext(ctx, binary, "-brokers", strconv.Itoa(nodes))
-		line, stop, err := startWithLine(cmd)
-		pid := func() ([]int, error) { return []int{cmd.Process.Pid}, nil }
-		return &testBroker{seeds: strings.Fields(string(line)), stop: stop, nodes: pid}, err
+		p, line, err := proc.StartReady(exec.CommandContext(ctx, binary, "-brokers", strconv.Itoa(nodes)), startupLimit)
+		pid := func() ([]int, error) { return []int{p.Pid()}, nil }
+		return &testBroker{seeds: strings.Fields(line), stop: p.Kill, nodes: pid}, err
 	}
 }
 
 // startKafka configures Kafka as its images for tests do, and includes formatting the storage.
-func startKafka(script string, port int) starter {
+func startKafka(script string) starter {
 	return func(ctx context.Context, dir string, nodes int) (*testBroker, error) {
-		cmd := exec.CommandContext(ctx, script, "start", dir, strconv.Itoa(nodes), strconv.Itoa(port))
-		cmd.Env = append(os.Environ(), fmt.Sprintf("EXTRA=auto.create.topics.enable=true\ngroup.initial.rebalance.delay.ms=0\n"+
-			"offsets.topic.num.partitions=%[1]d\ndefault.replication.factor=%[1]d", nodes))
-		cmd.Stderr = os.Stderr
-		b := &testBroker{
-			seeds: []string{fmt.Sprintf("127.0.0.1:%d", port)},
-			nodes: func() ([]int, error) {
-				return load.ProcessesNaming("kafka.Kafka\x00" + dir + string(filepath.Separator))
-			},
-			stop: func() error { return exec.Command(script, "stop", dir).Run() },
+		k := &systems.Kafka{Script: script, Dir: dir, Nodes: nodes, Heap: os.Getenv("HEAP")}
+		k.Properties = fmt.Sprintf("auto.create.topics.enable=true\ngroup.initial.rebalance.delay.ms=0\n"+
+			"offsets.topic.num.partitions=%[1]d\ndefault.replication.factor=%[1]d", nodes)
+		if _, err := k.Start(ctx); err != nil {
+			return nil, errors.Join(err, k.Stop())
 		}
-		if err := cmd.Run(); err != nil {
-			return nil, errors.Join(err, b.stop())
-		}
-		return b, nil
+		return &testBroker{seeds: k.Seeds()[:1], stop: k.Stop, nodes: func() ([]int, error) { return k.Pids(), nil }}, nil
 	}
 }

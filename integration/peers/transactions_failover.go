@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
-	"cordwood/integration/harness"
+	"cordwood/integration/internal/wait"
 )
 
 const (
@@ -67,13 +67,14 @@ func (c *contender) txnClient() (*kgo.Client, error) {
 
 // retry repeats f until it succeeds, a broker returns an error that is not retriable, or ctx ends.
 func retry(ctx context.Context, f func() error) error {
-	for {
+	return wait.Until(ctx, retryInterval, func() error {
 		err := f()
 		var code *kerr.Error
-		if err == nil || errors.As(err, &code) && !code.Retriable || harness.Sleep(ctx, retryInterval) != nil {
-			return err
+		if errors.As(err, &code) && !code.Retriable {
+			return wait.Final(err)
 		}
-	}
+		return err
+	})
 }
 
 func (c *contender) eachTxn(ctx context.Context, txns []openTxn, f func(*kgo.Client, *openTxn) error) error {

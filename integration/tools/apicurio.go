@@ -66,7 +66,7 @@ func (a *schemas) run(ctx context.Context) (err error) {
 		return err
 	}
 	progress("  killing the first registry")
-	if err := first.kill(); err != nil {
+	if err := first.Kill(); err != nil {
 		return err
 	}
 	leader, err := a.leader(ctx, "kafkasql-journal")

@@ -88,7 +88,7 @@ func (c *changes) run(ctx context.Context) (err error) {
 		return err
 	}
 	progress("  killing the worker that runs the connector")
-	if err := c.workers[victim].kill(); err != nil {
+	if err := c.workers[victim].Kill(); err != nil {
 		return err
 	}
 	if err := inOrder(ctx, c.change, c.copied); err != nil {
@@ -193,7 +193,7 @@ func (c *changes) taskWorker(ctx context.Context) (string, error) {
 // request sends a request to a worker that runs.
 func (c *changes) request(ctx context.Context, method, path string, body []byte) ([]byte, error) {
 	for address, p := range c.workers {
-		if !p.runs() {
+		if !p.Running() {
 			continue
 		}
 		return request(ctx, method, "http://"+address+path, body)

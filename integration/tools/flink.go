@@ -26,7 +26,7 @@ var flink = tool{
 			// Its source commits offsets, but joins no group.
 			err = s.until(ctx, upLimit, "Flink to run the job", func(context.Context) error { return p.requireOutput("the job runs") })
 			return func() error {
-				_, err := fmt.Fprintln(p.stdin, "kill a task manager")
+				_, err := fmt.Fprintln(p.Stdin, "kill a task manager")
 				return errors.Join(err, s.until(ctx, upLimit, "the end of a task manager", func(context.Context) error {
 					return p.requireOutput("a task manager is dead")
 				}))

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/load"
+	"cordwood/integration/systems"
 	"cordwood/transport/client"
 )
 
@@ -46,15 +47,17 @@ var consumedTopics = []string{plainTopic, compactedTopic, compressedTopic, trans
 // eagerCompaction makes a topic's offsets sparse within seconds.
 var eagerCompaction = map[string]string{"cleanup.policy": "compact", "segment.ms": "5000", "min.cleanable.dirty.ratio": "0.01"}
 
-// sourceEnv lets three Kafka nodes run beside everything else on a small machine.
-var sourceEnv = []string{"HEAP=320m", "JAVA_TOOL_OPTIONS=-XX:+UseSerialGC -XX:TieredStopAtLevel=1", `EXTRA=default.replication.factor=3
+// The heap, the JVM's options and the properties let three Kafka nodes run beside everything else on a small machine.
+const sourceHeap, sourceJavaOptions = "320m", "-XX:+UseSerialGC -XX:TieredStopAtLevel=1"
+
+const sourceProperties = `default.replication.factor=3
 min.insync.replicas=2
 offsets.topic.num.partitions=3
 transaction.state.log.num.partitions=3
 transaction.abort.timed.out.transaction.cleanup.interval.ms=1000
 group.initial.rebalance.delay.ms=0
 log.cleaner.backoff.ms=2000
-log.cleaner.dedupe.buffer.size=8388608`}
+log.cleaner.dedupe.buffer.size=8388608`
 
 // streamsConfigs outlast Kafka's failover on a busy machine. Streams can die if Kafka aborts a transaction that it is committing.
 var streamsConfigs = []string{"transaction.timeout.ms=45000", "session.timeout.ms=45000", "commit.interval.ms=1000",
@@ -64,7 +67,7 @@ var streamsConfigs = []string{"transaction.timeout.ms=45000", "session.timeout.m
 type migration struct {
 	*stage
 	fail           context.CancelCauseFunc // ends the run when a client fails
-	old            *realKafka
+	old            *systems.Kafka
 	source, target *kadm.Client
 	mirrors        *client.Client
 	topics         []string // of the source, with those of Streams
@@ -78,10 +81,11 @@ type migration struct {
 
 func (m *migration) run(ctx context.Context) (err error) {
 	progress("  starting Kafka")
-	if m.old, err = m.startKafka(ctx, 3, sourceEnv...); err != nil {
+	m.old = &systems.Kafka{Nodes: 3, Heap: sourceHeap, JavaOptions: sourceJavaOptions, Properties: sourceProperties}
+	if err := m.startKafka(ctx, m.old); err != nil {
 		return err
 	}
-	source, err := kgo.NewClient(patient(m.old.seeds)...)
+	source, err := kgo.NewClient(patient(m.old.Seeds())...)
 	if err != nil {
 		return err
 	}
@@ -106,14 +110,14 @@ func (m *migration) run(ctx context.Context) (err error) {
 func (m *migration) loadSource(ctx context.Context) error {
 	for _, topic := range append([]string{linesTopic, countsTopic}, consumedTopics...) {
 		configs := map[string]map[string]string{compactedTopic: eagerCompaction}[topic]
-		if err := load.CreateTopic(ctx, m.old.seeds, topic, wordPartitions, 3, configs); err != nil {
+		if err := load.CreateTopic(ctx, m.old.Seeds(), topic, wordPartitions, 3, configs); err != nil {
 			return err
 		}
 	}
 	if err := m.compile(ctx, "WordCount"); err != nil {
 		return err
 	}
-	if err := m.startClients(ctx, "kafka", m.old.seeds, m.source); err != nil {
+	if err := m.startClients(ctx, "kafka", m.old.Seeds(), m.source); err != nil {
 		return err
 	}
 	err := m.until(ctx, upLimit, "every group to commit offsets", func(ctx context.Context) error { return committing(ctx, m.source) })
@@ -134,7 +138,7 @@ func (m *migration) loadSource(ctx context.Context) error {
 	}
 	return m.until(ctx, workLimit, "compaction", func(ctx context.Context) error {
 		client.Pause(ctx, 2*time.Second) // each attempt reads both topics
-		return errors.Join(hasGaps(ctx, m.old.seeds, compactedTopic), hasGaps(ctx, m.old.seeds, m.topics[changelog]))
+		return errors.Join(hasGaps(ctx, m.old.Seeds(), compactedTopic), hasGaps(ctx, m.old.Seeds(), m.topics[changelog]))
 	})
 }
 
@@ -168,8 +172,8 @@ func (m *migration) mirror(ctx context.Context, verb string, args ...string) err
 	return run(ctx, m.binary, m.mirrorArgs(m.old, verb, args...)...)
 }
 
-func (s *stage) mirrorArgs(from *realKafka, verb string, args ...string) []string {
-	return append([]string{"-b", s.seeds, "mirror", verb, mirrorName, "--from-brokers", strings.Join(from.seeds, ",")}, args...)
+func (s *stage) mirrorArgs(from *systems.Kafka, verb string, args ...string) []string {
+	return append([]string{"-b", s.seeds, "mirror", verb, mirrorName, "--from-brokers", strings.Join(from.Seeds(), ",")}, args...)
 }
 
 func (m *migration) startMirror(ctx context.Context) error {
@@ -198,7 +202,7 @@ func (m *migration) killCopier(ctx context.Context) error {
 		return ctx.Err()
 	}
 	m.kills++
-	return errors.Join(m.copier.fault(), m.copier.kill())
+	return errors.Join(m.copier.Fault(), m.copier.Kill())
 }
 
 func (m *migration) injectFaults(ctx context.Context) error {
@@ -213,10 +217,14 @@ func (m *migration) injectFaults(ctx context.Context) error {
 	}
 	leader := topics[transactionalTopic].Partitions[0].Leader
 	progress("  killing Kafka's node %d", leader)
-	if err := m.old.node(ctx, "kill", leader); err != nil {
+	if err := m.old.Kill(leader); err != nil {
 		return err
 	}
-	revive := func(ctx context.Context) error { return m.old.node(ctx, "start", leader) }
+	revive := func(ctx context.Context) error {
+		ctx, cancel := context.WithTimeout(ctx, upLimit)
+		defer cancel()
+		return m.old.Revive(ctx, leader)
+	}
 	if err := inOrder(ctx, m.advances, m.killCopier, revive, m.startCopier, m.advances); err != nil {
 		return err
 	}
@@ -280,7 +288,7 @@ func (m *migration) supervise(ctx context.Context) error {
 func (m *migration) stopClients(ctx context.Context) error {
 	progress("  stopping the clients")
 	m.consumers.pause()
-	if err := errors.Join(m.streams.kill(), m.producers.work(ctx, abortEvery+1)); err != nil {
+	if err := errors.Join(m.streams.Kill(), m.producers.work(ctx, abortEvery+1)); err != nil {
 		return err
 	}
 	m.producers.close()
@@ -309,12 +317,12 @@ func (m *migration) promote(ctx context.Context) error {
 		return err
 	}
 	m.note("%d kills of the copier", m.kills)
-	return errors.Join(m.copier.fault(), m.copier.end(syscall.SIGTERM), m.copier.err)
+	return errors.Join(m.copier.Fault(), m.copier.Stop(syscall.SIGTERM, stopTimeout), m.copier.Err())
 }
 
 // loadTarget stops Kafka, runs the clients on Cordwood, and changes a commit rule under their load.
 func (m *migration) loadTarget(ctx context.Context) error {
-	if err := errors.Join(m.old.stop(), m.startClients(ctx, "cordwood", m.cluster.Bootstrap(), m.target)); err != nil {
+	if err := errors.Join(m.old.Stop(), m.startClients(ctx, "cordwood", m.cluster.Bootstrap(), m.target)); err != nil {
 		return err
 	}
 	if err := m.producers.work(ctx, 2*abortEvery); err != nil {

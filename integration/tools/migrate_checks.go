@@ -232,7 +232,7 @@ func (m *migration) compareClusters(ctx context.Context) error {
 			continue // each cluster compacts on its own; checkClients covers them
 		}
 		for _, isolation := range []kgo.IsolationLevel{kgo.ReadUncommitted(), kgo.ReadCommitted()} {
-			want, wantErr := readLog(ctx, m.old.seeds, topic, isolation)
+			want, wantErr := readLog(ctx, m.old.Seeds(), topic, isolation)
 			got, gotErr := readLog(ctx, m.cluster.Bootstrap(), topic, isolation)
 			if err := cmp.Or(wantErr, gotErr, compareRecords(got, want, false, describeStored)); err != nil {
 				return fmt.Errorf("the target's %s, compared with the source's: %w", topic, err)

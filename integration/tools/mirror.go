@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/systems"
 )
 
 var mirror = tool{
@@ -43,11 +44,11 @@ type mirrored struct {
 }
 
 func (m *mirrored) run(ctx context.Context) (err error) {
-	old, err := m.startKafka(ctx, 1, "HEAP=400m")
-	if err != nil {
+	old := &systems.Kafka{Nodes: 1, Heap: "400m"}
+	if err := m.startKafka(ctx, old); err != nil {
 		return err
 	}
-	m.old = old.seeds[0]
+	m.old = old.Seeds()[0]
 	if m.source, err = kgo.NewClient(kgo.SeedBrokers(m.old), kgo.RecordPartitioner(kgo.ManualPartitioner())); err != nil {
 		return err
 	}
@@ -77,7 +78,7 @@ func (m *mirrored) run(ctx context.Context) (err error) {
 		return err
 	}
 	progress("  killing one of two processes while it works")
-	if err := victim.kill(); err != nil {
+	if err := victim.Kill(); err != nil {
 		return err
 	}
 	if err := m.copied(ctx); err != nil {

@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/load"
+	"cordwood/integration/systems"
 	"cordwood/transport/client"
 )
 
@@ -83,7 +84,7 @@ type mirrorBench struct {
 	*stage
 	count   int // of partitions
 	table   io.Writer
-	old     *realKafka
+	old     *systems.Kafka
 	copiers []benchCopier
 }
 
@@ -94,16 +95,17 @@ type benchCopier struct {
 
 func (b *mirrorBench) run(ctx context.Context, s *stage) (err error) {
 	b.stage = s
-	if b.old, err = s.startKafka(ctx, 1, "HEAP=1g"); err != nil {
+	b.old = &systems.Kafka{Nodes: 1, Heap: "1g"}
+	if err := s.startKafka(ctx, b.old); err != nil {
 		return err
 	}
-	if err := load.CreateTopic(ctx, b.old.seeds, mirrorTopic, b.count, 1, nil); err != nil {
+	if err := load.CreateTopic(ctx, b.old.Seeds(), mirrorTopic, b.count, 1, nil); err != nil {
 		return err
 	}
 	if err := b.startCopiers(ctx); err != nil {
 		return err
 	}
-	source, err := kgo.NewClient(kgo.SeedBrokers(b.old.seeds...))
+	source, err := kgo.NewClient(kgo.SeedBrokers(b.old.Seeds()...))
 	if err != nil {
 		return err
 	}
@@ -113,7 +115,7 @@ func (b *mirrorBench) run(ctx context.Context, s *stage) (err error) {
 		if round == 0 {
 			bytes = min(bytes, warmUpBytes)
 		}
-		if _, err := load.Produce(ctx, load.Target{Seeds: b.old.seeds, Topic: mirrorTopic, Acks: -1}, bytes); err != nil {
+		if _, err := load.Produce(ctx, load.Target{Seeds: b.old.Seeds(), Topic: mirrorTopic, Acks: -1}, bytes); err != nil {
 			return err
 		}
 		records, err := recordCount(ctx, source, mirrorTopic)
@@ -136,7 +138,7 @@ func (b *mirrorBench) startCopiers(ctx context.Context) error {
 		return err
 	}
 	file := filepath.Join(b.dir, "mm2.properties")
-	properties := fmt.Appendf(nil, benchProperties, b.old.seeds[0], b.seeds, mirrorTopic, b.replicas, runtime.NumCPU())
+	properties := fmt.Appendf(nil, benchProperties, b.old.Seeds()[0], b.seeds, mirrorTopic, b.replicas, runtime.NumCPU())
 	if err := os.WriteFile(file, properties, 0o644); err != nil {
 		return err
 	}
@@ -181,7 +183,7 @@ func (b *mirrorBench) startCopier(ctx context.Context, name, topic string, comma
 		defer cancel()
 		return load.Settled(ctx, b.cluster.Bootstrap(), topic, b.count, b.replicas)
 	})
-	return errors.Join(err, p.cmd.Process.Signal(syscall.SIGSTOP))
+	return errors.Join(err, p.Signal(syscall.SIGSTOP))
 }
 
 // round lets each copier catch up with the source's records, and adds a row to the table.
@@ -194,15 +196,15 @@ func (b *mirrorBench) round(ctx context.Context, round int, bytes, records int64
 		}
 		took, err := b.catchUp(ctx, c, records)
 		if err != nil {
-			return fmt.Errorf("%s, round %d: %w", c.name, round, err)
+			return fmt.Errorf("%s, round %d: %w", c.Name, round, err)
 		}
-		peak, err := load.PeakResident(c.cmd.Process.Pid)
+		peak, err := load.PeakResident(c.Pid())
 		if err != nil {
 			return err
 		}
 		rates = append(rates, load.Result{Bytes: bytes, Took: took}.MBs())
 		row = append(row, fmt.Sprintf("%.0f MB/s", rates[i]), fmt.Sprintf("%d MiB%s", peak>>20, missed(i == 0 && peak >= mirrorResidentTarget)))
-		progress("  round %d: %s copied %.0f MB/s", round, c.name, rates[i])
+		progress("  round %d: %s copied %.0f MB/s", round, c.Name, rates[i])
 	}
 	if !b.alone {
 		row = append(row, fmt.Sprintf("%.2f%s", rates[0]/rates[1], missed(rates[0] < mirrorRatioTarget*rates[1])))
@@ -230,7 +232,7 @@ func (b *mirrorBench) warmCache(ctx context.Context) error {
 	if err := load.FillFreeMemory(ctx, b.dir); err != nil {
 		return err
 	}
-	segments, err := filepath.Glob(filepath.Join(b.old.dir, "1", "data", mirrorTopic+"-*", "*.log"))
+	segments, err := filepath.Glob(filepath.Join(b.old.Dir, "1", "data", mirrorTopic+"-*", "*.log"))
 	if err != nil {
 		return err
 	}
@@ -254,19 +256,19 @@ func (b *mirrorBench) catchUp(ctx context.Context, c benchCopier, records int64)
 		return 0, err
 	}
 	began := time.Now()
-	if err := c.cmd.Process.Signal(syscall.SIGCONT); err != nil {
+	if err := c.Signal(syscall.SIGCONT); err != nil {
 		return 0, err
 	}
 	for client.Pause(ctx, benchPoll) {
 		asked := time.Now()
 		copied, err := recordCount(ctx, b.client, c.topic)
-		switch err = errors.Join(err, c.fault()); {
+		switch err = errors.Join(err, c.Fault()); {
 		case err != nil:
 			return 0, err
 		case copied == before:
 			began = asked
 		case copied == records:
-			return time.Since(began), c.cmd.Process.Signal(syscall.SIGSTOP)
+			return time.Since(began), c.Signal(syscall.SIGSTOP)
 		case copied > records:
 			return 0, fmt.Errorf("the copy has %d records, and the source only %d", copied, records)
 		}

@@ -56,12 +56,12 @@ func (s *stage) startPostgres(ctx context.Context) (*postgres, error) {
 	if err != nil {
 		return nil, err
 	}
-	made.stopping = true // it is meant to end
 	select {
-	case <-made.exited:
+	case <-made.Exited():
 	case <-ctx.Done():
 	}
-	if err := errors.Join(ctx.Err(), made.err); err != nil {
+	// After a normal exit, Kill only records that the exit was expected.
+	if err := errors.Join(ctx.Err(), made.Kill(), made.Err()); err != nil {
 		return nil, fmt.Errorf("create a database: %w", err)
 	}
 	server, err := s.startAs("postgres", owner, filepath.Join(db.bin, "postgres"), "-D", dir, "-p", strconv.Itoa(db.port),

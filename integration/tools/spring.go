@@ -59,7 +59,7 @@ func (o *orders) run(ctx context.Context) error {
 		return err
 	}
 	progress("  killing one of two processes while it works")
-	if err := victim.kill(); err != nil {
+	if err := victim.Kill(); err != nil {
 		return err
 	}
 	if err := o.taken(ctx); err != nil {

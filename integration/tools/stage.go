@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/wait"
 	"cordwood/integration/load"
 	"cordwood/transport/client"
 )
@@ -61,7 +62,7 @@ func newStage(ctx context.Context, binary, dir string) (*stage, error) {
 func (s *stage) close() error {
 	var err error
 	for _, p := range slices.Backward(s.processes) {
-		err = errors.Join(err, p.end(p.farewell))
+		err = errors.Join(err, p.Stop(p.farewell, stopTimeout))
 	}
 	for _, f := range slices.Backward(s.after) {
 		err = errors.Join(err, f())
@@ -79,7 +80,7 @@ func (s *stage) close() error {
 func (s *stage) tails() string {
 	var b strings.Builder
 	for _, p := range s.processes {
-		fmt.Fprintf(&b, "--- %s\n%s\n", p.log, p.tail(12))
+		fmt.Fprintf(&b, "--- %s\n%s\n", p.Log, p.Tail(12))
 	}
 	return b.String()
 }
@@ -94,24 +95,22 @@ func (s *stage) note(format string, args ...any) {
 func (s *stage) until(ctx context.Context, limit time.Duration, what string, met func(ctx context.Context) error) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
-	var last error
-	for {
+	err := wait.Until(ctx, 100*time.Millisecond, func() error {
 		err := met(ctx)
 		if err == nil {
 			return nil
 		}
-		if ctx.Err() == nil || last == nil {
-			last = err // what a question says that was cut off is no news
-		}
 		for _, p := range s.processes {
-			if fault := p.fault(); fault != nil {
-				return fmt.Errorf("waited for %s: %w", what, fault)
+			if fault := p.Fault(); fault != nil {
+				return wait.Final(fault)
 			}
 		}
-		if !client.Pause(ctx, 100*time.Millisecond) {
-			return fmt.Errorf("waited %v for %s: %w: %w", limit, what, ctx.Err(), last)
-		}
+		return err
+	})
+	if err != nil {
+		return fmt.Errorf("waited up to %v for %s: %w", limit, what, err)
 	}
+	return nil
 }
 
 // inOrder runs steps until one fails.
@@ -211,7 +210,7 @@ func (s *stage) pair(ctx context.Context, group string, command func(name string
 	if _, err := s.start("second", command("second")...); err != nil {
 		return nil, err
 	}
-	return first.kill, s.joined(ctx, group, 2)
+	return first.Kill, s.joined(ctx, group, 2)
 }
 
 // withoutCoordinator kills the node that coordinates a group, runs steps, and starts the node again.
