@@ -14,6 +14,7 @@ import (
 // covers each removed range, so a compacted log is compared, replicated and recovered like any other.
 //
 // Replicas compact independently. logState persists each one's progress in cleaned, completeAt and tombstonesRemovedBelow.
+// fsm/partition/compaction.go explains how those keep the replicas consistent.
 
 // Compacted returns this log's compaction state.
 func (l *Log) Compacted() record.Compacted {
@@ -28,7 +29,9 @@ func (l *Log) clampCompactionState(end int64) error {
 	s := old
 	s.cleaned = min(s.cleaned, end)
 	if end <= s.start {
-		s.cleaned, s.completeAt, s.tombstonesRemovedBelow, s.firstWithoutHorizon, s.firstWithHorizon, s.horizon, s.emptying = 0, 0, 0, 0, 0, 0, 0
+		s.cleaned, s.completeAt, s.tombstonesRemovedBelow = 0, 0, 0
+		s.firstWithoutHorizon, s.firstWithHorizon, s.horizon = 0, 0, 0
+		s.emptying = 0
 	}
 	if s == old {
 		return nil
@@ -84,7 +87,8 @@ func (l *Log) cleanable(v *view, hw int64, cfg *LogConfig, wall time.Time) int64
 	}
 	limit := min(v.active().base, v.stable(hw))
 	for _, s := range v.segs[:len(v.segs)-1] {
-		if s.end > limit || cfg.MinCompactionLagMS > 0 && s.maxTS > wall.UnixMilli()-cfg.MinCompactionLagMS {
+		tooRecent := cfg.MinCompactionLagMS > 0 && s.maxTS > wall.UnixMilli()-cfg.MinCompactionLagMS
+		if s.end > limit || tooRecent {
 			break
 		}
 		end = max(end, s.end)
@@ -95,8 +99,11 @@ func (l *Log) cleanable(v *view, hw int64, cfg *LogConfig, wall time.Time) int64
 // dirtyRatio returns the uncompacted fraction of the cleanable bytes, and whether a pass is due.
 func (l *Log) dirtyRatio(wall time.Time) (ratio float64, due bool) {
 	cfg, v, s := l.config.Load(), l.view.Load(), l.state.Load()
-	end, from := l.cleanable(v, l.hw.Load(), cfg, wall), max(s.cleaned, v.start)
-	now, safe := wall.UnixMilli(), min(l.safePoint.Load(), end)
+	from := max(s.cleaned, v.start)
+	end := l.cleanable(v, l.hw.Load(), cfg, wall)
+	safe := min(l.safePoint.Load(), end)
+	now := wall.UnixMilli()
+	maxLagApplies := cfg.MaxCompactionLagMS > 0 && cfg.MaxCompactionLagMS < now // otherwise no record can exceed the lag
 	var clean, dirty int64
 	old := false
 	for i, seg := range v.segs[:len(v.segs)-1] {
@@ -104,8 +111,9 @@ func (l *Log) dirtyRatio(wall time.Time) (ratio float64, due bool) {
 		case seg.end <= from:
 			clean += seg.size
 		case seg.end <= end:
+			firstDirty := dirty == 0
 			dirty += seg.size
-			if dirty == seg.size && cfg.MaxCompactionLagMS > 0 && cfg.MaxCompactionLagMS < now { // otherwise no record can exceed the lag
+			if firstDirty && maxLagApplies {
 				first := l.firstTimestamp(v, i)
 				old = first != record.NoTimestamp && now-first > cfg.MaxCompactionLagMS
 			}
@@ -120,9 +128,9 @@ func (l *Log) dirtyRatio(wall time.Time) (ratio float64, due bool) {
 	// Keep tombstone-only passes rare. Tombstones without a delete horizon wait for a regular pass, unless nothing is dirty or none
 	// has run for delete.retention.ms. The others wait until the latest horizon has passed.
 	tombstonePassAllowed := dirty == 0 || now-l.lastCleanAt.Load() >= cfg.DeleteRetentionMS
-	return ratio, ratio > cfg.MinDirtyRatio || old ||
-		tombstonePassAllowed && s.firstWithoutHorizon > 0 && s.firstWithoutHorizon <= safe ||
-		s.firstWithHorizon > 0 && s.firstWithHorizon <= safe && now >= s.horizon
+	horizonToSet := tombstonePassAllowed && s.firstWithoutHorizon > 0 && s.firstWithoutHorizon <= safe
+	horizonPassed := s.firstWithHorizon > 0 && s.firstWithHorizon <= safe && now >= s.horizon
+	return ratio, ratio > cfg.MinDirtyRatio || old || horizonToSet || horizonPassed
 }
 
 // firstTimestamp returns the max timestamp of the first batch in segment i that has one. Epoch markers have none.

@@ -82,7 +82,9 @@ func (p *pass) run() error {
 	}
 	p.result.To = p.upto
 	return p.updateState(func(s *logState) {
-		s.firstWithoutHorizon, s.firstWithHorizon, s.horizon = p.retained.firstWithoutHorizon, p.retained.firstWithHorizon, p.retained.horizon
+		s.firstWithoutHorizon = p.retained.firstWithoutHorizon
+		s.firstWithHorizon = p.retained.firstWithHorizon
+		s.horizon = p.retained.horizon
 		if p.upto < s.cleaned && s.firstWithoutHorizon == 0 {
 			s.firstWithoutHorizon = s.cleaned // an earlier pass went further and may have left tombstones there
 		}
@@ -108,8 +110,13 @@ func (p *pass) updateState(change func(s *logState)) error {
 // group returns how many of the first segments fit into one new segment.
 func (p *pass) group(segs []*segment) int {
 	n, size := 1, segs[0].size
-	for n < len(segs) && segs[n].base < p.upto && size+segs[n].size <= p.cfg.SegmentBytes && segs[n].end-segs[0].base < math.MaxInt32 &&
-		size/max(1, p.cfg.IndexIntervalBytes) < indexEntryMax/2 {
+	for n < len(segs) && segs[n].base < p.upto {
+		bytesFit := size+segs[n].size <= p.cfg.SegmentBytes
+		offsetsFit := segs[n].end-segs[0].base < math.MaxInt32
+		indexFits := size/max(1, p.cfg.IndexIntervalBytes) < indexEntryMax/2
+		if !bytesFit || !offsetsFit || !indexFits {
+			break
+		}
 		size += segs[n].size
 		n++
 	}
@@ -171,15 +178,21 @@ func (p *pass) readKeys(v *view) error {
 			continue
 		}
 		err := p.forEachBatch(v, i, func(h *record.Header, b []byte) error {
-			if h.EndOffset() <= from || h.BaseOffset >= p.upto || h.Count == 0 || h.IsControl() || p.isAborted(h) {
+			outside := h.EndOffset() <= from || h.BaseOffset >= p.upto
+			if outside || h.Count == 0 || h.IsControl() || p.isAborted(h) {
 				return nil // aborted records supersede nothing
 			}
 			if p.reader.Reset(h, b) != nil {
 				return nil //nolint:nilerr // it stays
 			}
 			for p.reader.Next() {
-				if r := &p.reader.Record; r.Key != nil && !p.newest.put(r.Key, r.Offset) {
-					p.upto, full = h.BaseOffset, true
+				r := &p.reader.Record
+				if r.Key == nil {
+					continue
+				}
+				if stored := p.newest.put(r.Key, r.Offset); !stored {
+					p.upto = h.BaseOffset
+					full = true
 					return nil
 				}
 			}
@@ -208,7 +221,8 @@ func (p *pass) forEachBatch(v *view, i int, f func(h *record.Header, b []byte) e
 	s := record.Scan(file.f, 0, v.segs[i].size)
 	unthrottled := 0
 	for s.Next() {
-		if unthrottled += len(s.Batch()); unthrottled >= chunkSize {
+		unthrottled += len(s.Batch())
+		if unthrottled >= chunkSize {
 			if err := p.throttle(unthrottled); err != nil {
 				return err
 			}
@@ -258,8 +272,9 @@ func (p *pass) rewrite(v *view, group []*segment) (err error) {
 	if err := p.throttle(int(p.out.pos)); err != nil {
 		return err
 	}
-	if p.tombstonesRemovedBelow > p.l.state.Load().tombstonesRemovedBelow &&
-		p.l.safePoint.Load() < min(p.tombstonesRemovedBelow, p.safePoint) {
+	removesTombstones := p.tombstonesRemovedBelow > p.l.state.Load().tombstonesRemovedBelow
+	safePointFellBack := p.l.safePoint.Load() < min(p.tombstonesRemovedBelow, p.safePoint)
+	if removesTombstones && safePointFellBack {
 		return errLogChanged // a replica may have come back with an older log
 	}
 	if err := p.l.swap(group, p.out, p.tombstonesRemovedBelow); err != nil {
@@ -283,9 +298,9 @@ func (p *pass) cleanBatch(h *record.Header, b []byte) error {
 	case h.BaseOffset >= p.upto:
 		return p.out.put(h, b)
 	case h.IsFiller():
-		return p.out.remove(h, false)
+		return p.out.remove(h)
 	case h.IsControl() && !h.HasProducer(): // a committed epoch marker is no longer needed
-		return p.out.remove(h, true)
+		return p.out.remove(h)
 	case h.IsControl():
 		return p.cleanTxnMarker(h, b)
 	}
@@ -298,7 +313,7 @@ func (p *pass) cleanTxnMarker(h *record.Header, b []byte) error {
 	if drop || h.Count == 0 {
 		p.tombstonesRemovedBelow = max(p.tombstonesRemovedBelow, h.EndOffset())
 		p.out.dropMarker(h.LastOffset())
-		return p.out.remove(h, true)
+		return p.out.remove(h)
 	}
 	if stamp == 0 {
 		return p.out.put(h, b)
@@ -314,7 +329,8 @@ func (p *pass) cleanData(h *record.Header, b []byte) error {
 	aborted := p.isAborted(h)
 	p.keeps, p.tombstones = p.keeps[:0], p.tombstones[:0]
 	kept := 0
-	for open := p.reader.Reset(h, b) == nil; open && p.reader.Next(); {
+	readable := p.reader.Reset(h, b) == nil
+	for readable && p.reader.Next() {
 		r := &p.reader.Record
 		keep := !aborted && r.Key != nil && !p.newest.superseded(r.Key, r.Offset)
 		if keep {
@@ -329,12 +345,13 @@ func (p *pass) cleanData(h *record.Header, b []byte) error {
 	if err := p.reader.Err(); err != nil {
 		p.warnUndecodable(h, err)
 		if aborted {
-			return p.out.remove(h, true)
+			return p.out.remove(h)
 		}
 		kept = int(h.Count)
 	} else if len(p.tombstones) > 0 {
-		var drop bool
-		if w.Horizon, drop = p.checkDeleteHorizon(h); drop {
+		horizon, drop := p.checkDeleteHorizon(h)
+		w.Horizon = horizon
+		if drop {
 			p.tombstonesRemovedBelow = max(p.tombstonesRemovedBelow, h.EndOffset())
 			kept -= len(p.tombstones)
 			for _, i := range p.tombstones {
@@ -343,7 +360,7 @@ func (p *pass) cleanData(h *record.Header, b []byte) error {
 		}
 	}
 	if kept == 0 && !p.isProducersLast(h) {
-		return p.out.remove(h, true)
+		return p.out.remove(h)
 	}
 	if kept < int(h.Count) {
 		w.Keep = p.keeps
@@ -391,7 +408,8 @@ func (p *pass) checkDeleteHorizon(h *record.Header) (stamp int64, drop bool) {
 	case hasHorizon && below && p.now >= at:
 		return 0, true
 	case !hasHorizon && below:
-		if at = p.stamp + p.cfg.DeleteRetentionMS; at < p.stamp {
+		at = p.stamp + p.cfg.DeleteRetentionMS
+		if at < p.stamp {
 			at = math.MaxInt64 // overflow: retain forever
 		}
 		stamp = at

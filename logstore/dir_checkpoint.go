@@ -79,7 +79,7 @@ func (d *Dir) checkpoint(all bool) error {
 	d.kafkaStale = d.kafkaStale || d.checkpointStale
 	withKafka := all || d.kafkaStale && now.Sub(d.kafkaWritten) >= kafkaInterval
 	if !d.checkpointStale && !withKafka {
-		return d.saveMarks(false)
+		return d.saveMarks(keepAge)
 	}
 	logs := d.Logs()
 	slices.SortFunc(logs, func(a, b *Log) int { return a.tp.compare(b.tp) })
@@ -163,7 +163,7 @@ func (d *Dir) writeCheckpoint(rows []checkpointEntry) error {
 // writeCheckpointBytes is writeCheckpoint for encoded rows. The caller holds filesMu.
 func (d *Dir) writeCheckpointBytes(b []byte) error {
 	if d.written[checkpointFile] == string(b) {
-		return d.saveMarks(false)
+		return d.saveMarks(keepAge)
 	}
 	sums := []string{checksum(b)}
 	if d.checkpointSum != "" {
@@ -172,7 +172,7 @@ func (d *Dir) writeCheckpointBytes(b []byte) error {
 	d.marks.mu.Lock()
 	d.marks.current.Checkpoint = sums
 	d.marks.mu.Unlock()
-	if err := d.saveMarks(true); err != nil {
+	if err := d.saveMarks(incrementAge); err != nil {
 		return err
 	}
 	if err := d.writeChanged(checkpointFile, b); err != nil {

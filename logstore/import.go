@@ -98,8 +98,9 @@ func (p *producer) imported() bool { return p.coordinatorEpoch == promotionMarke
 
 // applyBatch is apply for a log whose batches below a leader epoch were imported.
 func (s *producers) applyBatch(h *record.Header, m *txnMarker, appendedAt int64, importedBelow int32) (aborted AbortedTxn, isAborted bool) {
-	imported := importedBelow > 0 && h.LeaderEpoch < importedBelow || m != nil && m.coordinatorEpoch == promotionMarker
-	if !imported {
+	imported := importedBelow > 0 && h.LeaderEpoch < importedBelow
+	abortsImported := m != nil && m.coordinatorEpoch == promotionMarker
+	if !imported && !abortsImported {
 		// The leader wrote no abort marker, because its log start offset had passed the transaction. This replica's is about to.
 		if importedBelow > 0 && s.byID[h.ProducerID] != nil && s.byID[h.ProducerID].imported() {
 			s.forget(h.ProducerID)

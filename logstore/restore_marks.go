@@ -81,18 +81,26 @@ func (d *Dir) readMarks() (marks, error) {
 	return m, err
 }
 
-// saveMarks writes marks.json if a mark has changed or incrementAge is set. The caller holds filesMu.
-func (d *Dir) saveMarks(incrementAge bool) error {
-	if err := d.handleError(d.writeMarks(incrementAge)); err != nil {
+// ageAction says what a write of marks.json does to the directory's age.
+type ageAction uint8
+
+const (
+	keepAge ageAction = iota
+	incrementAge
+)
+
+// saveMarks writes marks.json if a mark has changed or the age is incremented. The caller holds filesMu.
+func (d *Dir) saveMarks(age ageAction) error {
+	if err := d.handleError(d.writeMarks(age)); err != nil {
 		return fmt.Errorf("checkpoint: %w", err)
 	}
 	return nil
 }
 
-func (d *Dir) writeMarks(incrementAge bool) error {
+func (d *Dir) writeMarks(age ageAction) error {
 	table := &d.marks
 	table.mu.Lock()
-	if !incrementAge && !table.stale {
+	if age == keepAge && !table.stale {
 		table.mu.Unlock()
 		return nil
 	}
@@ -100,7 +108,7 @@ func (d *Dir) writeMarks(incrementAge bool) error {
 	next.Nodes = slices.Clone(next.Nodes)
 	table.stale = false
 	table.mu.Unlock()
-	if incrementAge {
+	if age == incrementAge {
 		// After an operator has adopted a restored directory, peers may have seen a higher age.
 		for _, m := range next.Nodes {
 			if m.NodeID == d.opt.NodeID && m.DirectoryID == d.session.DirectoryID {
@@ -163,7 +171,7 @@ func (d *Dir) Heard(observed []Mark) {
 func (d *Dir) KeepMarks() error {
 	d.filesMu.Lock()
 	defer d.filesMu.Unlock()
-	return d.saveMarks(false)
+	return d.saveMarks(keepAge)
 }
 
 // adoption is the content of adopt.json: an operator's request to accept a restored directory. It is bound to the directory's
@@ -247,7 +255,7 @@ func (d *Dir) finishRestore() error {
 		}
 		d.copied = false
 	}
-	if err := d.writeMarks(true); err != nil {
+	if err := d.writeMarks(incrementAge); err != nil {
 		return err
 	}
 	if err := d.fs.Remove(d.file(adoptFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {

@@ -108,17 +108,22 @@ func (w *cleanedSegment) flush() error {
 	return w.l.dir.handleError(syncFile(w.f))
 }
 
-// remove covers a batch's offsets with a filler. changed is false if the batch already was one.
-func (w *cleanedSegment) remove(h *record.Header, changed bool) error {
-	w.changed = w.changed || changed || w.fillerPending && w.epoch == h.LeaderEpoch
-	if w.fillerPending && w.epoch == h.LeaderEpoch && h.LastOffset()-w.first < math.MaxInt32 {
+// remove covers a batch's offsets with a filler.
+func (w *cleanedSegment) remove(h *record.Header) error {
+	followsFiller := w.fillerPending && w.epoch == h.LeaderEpoch
+	if followsFiller || !h.IsFiller() {
+		w.changed = true
+	}
+	if followsFiller && h.LastOffset()-w.first < math.MaxInt32 {
 		w.last = h.LastOffset()
 		return nil
 	}
 	if err := w.flushFiller(); err != nil {
 		return err
 	}
-	w.fillerPending, w.first, w.last, w.epoch = true, h.BaseOffset, h.LastOffset(), h.LeaderEpoch
+	w.fillerPending = true
+	w.first, w.last = h.BaseOffset, h.LastOffset()
+	w.epoch = h.LeaderEpoch
 	return nil
 }
 

@@ -38,7 +38,7 @@ func (l *txnLogs) abortOpen(ctx context.Context, open partition.OpenTxn, m recor
 	if err != nil {
 		return err
 	}
-	unknownOutcome := txn.Resolve(open, status, true) == txn.ResolveAbort && txn.MayLoseData(open, status)
+	unknownOutcome := txn.Resolve(open, status, afterFence) == txn.ResolveAbort && txn.MayLoseData(open, status)
 	appended, err := l.writeOwnMarker(ctx, open.Partition, open.Marker(false, m.Timestamp), unknownOutcome)
 	if err == nil && !appended && unknownOutcome {
 		return kerr.InvalidTxnState // another marker came first, and may have been a COMMIT

@@ -23,6 +23,12 @@ const (
 	txnResolveConcurrency = 32
 )
 
+// Values of txn.Resolve's argument fenced.
+const (
+	beforeFence = false
+	afterFence  = true
+)
+
 // resolveLoop ends the orphaned and overdue transactions of the partitions that this node leads, so that none blocks consumers
 // indefinitely.
 func (l *txnLogs) resolveLoop(ctx context.Context) {
@@ -92,7 +98,7 @@ func (l *txnLogs) resolve(ctx context.Context, open partition.OpenTxn) error {
 	if txn.Running(open, status) {
 		l.granted.observe(time.Duration(status.TimeoutMillis) * time.Millisecond)
 	}
-	resolution := txn.Resolve(open, status, false)
+	resolution := txn.Resolve(open, status, beforeFence)
 	if resolution == txn.ResolveFence {
 		if !l.stillOpen(open) { // its marker arrived after the scan, and the producer may be in its next transaction
 			return nil
@@ -100,7 +106,7 @@ func (l *txnLogs) resolve(ctx context.Context, open partition.OpenTxn) error {
 		if status, err = l.query(ctx, txn.Query{Op: txn.OpFence, Producer: txn.ProducerOf(open)}); err != nil {
 			return err
 		}
-		resolution = txn.Resolve(open, status, true)
+		resolution = txn.Resolve(open, status, afterFence)
 	}
 	if resolution == txn.ResolveWait {
 		return nil

@@ -51,8 +51,11 @@ func (c *Controller) checkRestore(ctx context.Context, s *stream, f restoreState
 	defer s.withoutRaft.Store(false)
 	defer c.opt.OnDoubt("")
 	f.Copied, f.Clean = c.opt.Directory.Copied(), c.opt.Directory.Clean()
-	for begun, logged := time.Now(), ""; ; {
-		if err := c.collectRestoreState(ctx, &f, time.Since(begun) > gossipDiscoveryTime); err != nil {
+	begun := time.Now()
+	logged := ""
+	for {
+		discoveryDone := time.Since(begun) > gossipDiscoveryTime
+		if err := c.collectRestoreState(ctx, &f, discoveryDone); err != nil {
 			return err
 		}
 		step, why := decideRestore(f)
@@ -101,9 +104,12 @@ func (c *Controller) collectRestoreState(ctx context.Context, f *restoreState, d
 	if f.Adopt, err = c.opt.Directory.AdoptionAsked(); err != nil {
 		return err
 	}
-	f.Self, f.Responses = c.self(), c.probeOwnMark(ctx, f.Voters)
+	f.Self = c.self()
+	f.Responses = c.probeOwnMark(ctx, f.Voters)
 	join := joinSet(c.opt.Join)
-	f.Alone = discoveryDone && len(c.opt.Peers()) == 0 && (len(join) == 0 || len(join) == 1 && join[0] == c.opt.GossipAddress)
+	joinsOnlyItself := len(join) == 1 && join[0] == c.opt.GossipAddress
+	noPeerConfigured := len(join) == 0 || joinsOnlyItself
+	f.Alone = discoveryDone && len(c.opt.Peers()) == 0 && noPeerConfigured
 	for _, a := range f.Responses {
 		if a.Mark != nil {
 			c.opt.Directory.Heard([]logstore.Mark{*a.Mark})
@@ -159,7 +165,8 @@ func (c *Controller) recordMarks(q *probeRequest) {
 	}
 	c.opt.Directory.Heard(q.Marks)
 	m := c.latestMark(c.opt.NodeID)
-	if m == nil || m.DirectoryID != c.opt.DirectoryID || m.Age <= c.opt.Directory.Age() || c.checkingRestore.Load() {
+	rolledBack := m != nil && m.DirectoryID == c.opt.DirectoryID && m.Age > c.opt.Directory.Age()
+	if !rolledBack || c.checkingRestore.Load() {
 		return
 	}
 	c.rollbackLogged.Do(func() {

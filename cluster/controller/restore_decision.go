@@ -56,11 +56,25 @@ type restoreState struct {
 
 // decideRestore decides whether a node may vote with its stored raft state, and returns the reason.
 //
-// A restored directory has lost entries and votes. Together with a lagging node it could form a majority that lacks committed
-// metadata, and reuse leader epochs.
+// The invariant is that a node neither votes in Raft nor has its logs trusted with less than it has acknowledged. A restored directory
+// has lost entries and votes. Suppose that voters A and B commit entry 100 while C is down, B is restored from a backup that ends at 90,
+// and A fails. B and C would elect a controller without entry 100, which could hand out the same leader epochs again.
+//
+// Checksums, a clean-shutdown flag or a counter in the directory cannot detect that, because the backup restores them too and is
+// consistent in itself. The evidence has to come from outside the files' contents. A copy shows in the file system's identity of
+// original.json (logstore/restore_original.go). A rollback in place, such as a volume snapshot, keeps that identity, but leaves the
+// directory behind the mark that its peers hold (logstore.Mark). The check runs before Raft starts, and a suspect directory keeps its
+// vote only if that can lose nothing: it is a copy of a cleanly stopped node and every other voter confirms that it is current, or the
+// only other voter has every entry. Otherwise the node waits until the others have a leader without it, and rejoins under a new directory
+// id. The exceptions are a node that has no peers to ask, and an operator's `cordwood node adopt`. In every case but the confirmed copy,
+// its partition logs need certification.
+//
+// A rollback in place goes undetected if no reachable peer holds a later mark. Waiting for every peer would close most of that gap, but
+// then no node could restart while another is down.
 func decideRestore(f restoreState) (restoreAction, string) {
 	for _, a := range f.Responses {
-		if a.DirectoryID == f.Self.DirectoryID && a.Process != "" && a.Process != f.Self.Process {
+		otherProcess := a.Process != "" && a.Process != f.Self.Process
+		if otherProcess && a.DirectoryID == f.Self.DirectoryID {
 			return restoreRefuse, fmt.Sprintf("another process runs on the original of this data directory at %s; stop one of the two",
 				a.RaftAddress)
 		}
@@ -80,20 +94,23 @@ func decideRestore(f restoreState) (restoreAction, string) {
 		}
 		return restoreRejoin, "the cluster was recovered without this node, and " + activeLeader
 	}
+	rejoinInterrupted := f.Self.ClusterID == "" && len(f.Voters) > 0 && !f.member() // only Renew clears a directory's cluster id
+	rolledBack := f.rollbackEvidence() != ""
+	confirmedByAll := v.others > 0 && v.confirm == v.others
 	switch {
-	case f.Self.ClusterID == "" && len(f.Voters) > 0 && !f.member():
-		return restoreRejoin, "a crash interrupted an earlier rejoin" // only Renew clears a directory's cluster id
+	case rejoinInterrupted:
+		return restoreRejoin, "a crash interrupted an earlier rejoin"
 	case f.Damaged != nil && activeLeader == "":
 		return restoreWait, fmt.Sprintf("it is a copy, and %v", f.Damaged)
 	case f.Damaged != nil:
 		return restoreRejoin, "it is a copy, its metadata is damaged, and " + activeLeader
 	case reason == "":
 		return restoreNone, ""
-	case f.rollbackEvidence() == "" && f.Clean && v.others > 0 && v.confirm == v.others:
+	case !rolledBack && f.Clean && confirmedByAll:
 		return restoreNone, reason + ", and as new as all other voters know"
 	case f.Adopt:
 		return restoreDistrust, reason + ", and an operator has adopted it"
-	case f.rollbackEvidence() == "" && v.others == 0 && f.Alone:
+	case !rolledBack && v.others == 0 && f.Alone:
 		return restoreDistrust, reason + ", and there is no other node"
 	case v.others == 1 && v.pair:
 		// Nothing was committed without the other voter, and nobody can be elected without its vote.
@@ -174,7 +191,9 @@ func (f *restoreState) countConfirmations() (v confirmations) {
 			continue
 		}
 		a := &f.Responses[i]
-		if a.Mark != nil && a.Mark.DirectoryID == f.Self.DirectoryID && (!a.CheckingRestore || a.Clean) {
+		hasMark := a.Mark != nil && a.Mark.DirectoryID == f.Self.DirectoryID
+		reliable := !a.CheckingRestore || a.Clean
+		if hasMark && reliable {
 			v.confirm++
 		}
 		v.pair = !a.CheckingRestore && a.Voters == 2

@@ -19,7 +19,9 @@ func (p *Partition) Next(leader int32, seq int64, maxBytes int32) (fp partition.
 	}
 	end, own := p.log.EndOffset(), p.log.Compacted()
 	p.fetch.req = partition.FollowerRequest{LeaderEpoch: p.rec.LeaderEpoch, Base: end}
-	p.fetch.seq, p.fetch.valid, p.fetch.sentLogStart = seq, true, p.log.StartOffset()
+	p.fetch.seq = seq
+	p.fetch.valid = true
+	p.fetch.sentLogStart = p.log.StartOffset()
 	p.fetch.acked = partition.Position(p.rec, p.log)
 	return partition.FetchPartition{
 		ID:                 p.id,
@@ -120,7 +122,8 @@ func (p *Partition) Answer(seq int64, a partition.FollowerResponse, batches []by
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if p.fetch.retries++; err == nil {
+	p.fetch.retries++
+	if err == nil {
 		p.fetch.retries = 0
 		p.maybeFlush()
 	}

@@ -98,7 +98,8 @@ func (p *Partition) write(b *appendRequest, epoch int32) (info logstore.AppendIn
 		if b.redundant, err = p.checkMarker(m, epoch); err != nil {
 			return info, err
 		}
-		if end := p.log.EndOffset(); b.redundant {
+		if b.redundant {
+			end := p.log.EndOffset()
 			return logstore.AppendInfo{Base: end - 1, Last: end - 1, End: end, Duplicate: true}, nil
 		}
 		return p.log.AppendTxnMarker(m.EndMarker, epoch, m.EpochBumped, m.Sequence)
@@ -139,12 +140,14 @@ func (p *Partition) checkMarker(m *partition.TxnMarker, epoch int32) (redundant 
 	t := p.log.ProducerTxn(m.ProducerID)
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	sameEpochs := m.CoordinatorEpoch == t.CoordinatorEpoch && m.ProducerEpoch == t.Epoch
+	duplicate := sameEpochs && m.Sequence > 0 && m.Sequence <= t.MarkerSequence
 	switch {
 	case m.Resolves != nil: // in another leader epoch the offset may belong to another transaction
 		return m.Resolves.FirstOffset != t.FirstOffset, partition.CheckEpoch(epoch, m.Resolves.LeaderEpoch)
 	case m.ProducerEpoch < t.Epoch || m.CoordinatorEpoch < t.CoordinatorEpoch:
 		return false, nil // the log rejects it with a final error
-	case m.Sequence > 0 && m.Sequence <= t.MarkerSequence && m.CoordinatorEpoch == t.CoordinatorEpoch && m.ProducerEpoch == t.Epoch:
+	case duplicate:
 		return true, nil
 	case t.FirstOffset < 0:
 		return false, nil

@@ -71,7 +71,11 @@ func (p *Partition) openTxns() ([]partition.OpenTxn, error) {
 // orphaned reports whether the producer has an open transaction whose marker may be lost. No leader extends such a transaction, so
 // its batches stay older than the loss epoch, and every later leader reaches the same result. The caller holds mu.
 func (p *Partition) orphaned(t logstore.ProducerTxn) bool {
-	return t.FirstOffset >= 0 && (max(t.LeaderEpoch, 0) < p.rec.LossEpoch || p.txns.superseded[t.FirstOffset])
+	if t.FirstOffset < 0 {
+		return false
+	}
+	predatesLoss := max(t.LeaderEpoch, 0) < p.rec.LossEpoch
+	return predatesLoss || p.txns.superseded[t.FirstOffset]
 }
 
 // supersede marks an open transaction as orphaned because the coordinator is at a later one, which happens if the coordinator lost

@@ -54,11 +54,11 @@ func (l *planner) electReported(p *metadata.Partition, e metadata.ReportedElecti
 		if chosen.Leader.ID == m.Target {
 			kind = KindPreferred
 		}
-		l.reported = append(l.reported, reportedElection{chosen, kind, true})
+		l.reported = append(l.reported, reportedElection{ReportedElection: chosen, kind: kind, planned: true})
 		return
 	}
 	if !l.awaitsPreferred(p, reports) && l.mayElect(p.ID) {
-		l.reported = append(l.reported, reportedElection{e, kind, false})
+		l.reported = append(l.reported, reportedElection{ReportedElection: e, kind: kind})
 	}
 }
 

@@ -78,7 +78,7 @@ func (s *State) commitUpdate(r partitionUpdate) {
 		kept.Recovery = r.next.Recovery
 		s.putPartition(kept)
 	}
-	s.commit(r.old, r.next, noDataLoss, false)
+	s.commit(r.old, r.next, noDataLoss, bumpIfChanged)
 	for _, e := range r.events {
 		s.partitionEvent(e.kind, r.next, NoNode, "%s", e.detail)
 	}

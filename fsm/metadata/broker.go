@@ -195,7 +195,7 @@ func (s *State) unfenceBroker(c *UnfenceBroker) error {
 		old := s.head.Partition(id)
 		next := old.clone()
 		s.electSafe(next)
-		s.commit(old, next, noDataLoss, false)
+		s.commit(old, next, noDataLoss, bumpIfChanged)
 	}
 	return nil
 }

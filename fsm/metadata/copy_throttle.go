@@ -41,7 +41,7 @@ func (s *State) changeThrottle(old *Partition, t *CopyThrottle) {
 	}
 	next := old.clone()
 	next.Throttle = t.orNil()
-	s.commit(old, next, noDataLoss, true)
+	s.commit(old, next, noDataLoss, bumpAlways)
 }
 
 // Copying reports whether a reassignment is copying the partition to a node whose replica does not count for commits yet. Only such a

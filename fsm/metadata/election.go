@@ -75,6 +75,6 @@ func (s *State) elect(e Election) error {
 	}
 	next := old.clone()
 	next.setLeader(s.head.Broker(e.Leader))
-	s.commit(old, next, noDataLoss, false)
+	s.commit(old, next, noDataLoss, bumpIfChanged)
 	return nil
 }

@@ -89,7 +89,7 @@ func (s *State) finishRule(old *Partition, f *Finish) error {
 	if next.Rule == RuleQuorum {
 		next.certifyCaughtUp(f)
 	}
-	s.commit(old, next, noDataLoss, true)
+	s.commit(old, next, noDataLoss, bumpAlways)
 	s.partitionEvent(EventRuleFinished, next, f.Leader, "commit.rule is %s", next.Rule)
 	return nil
 }
@@ -114,7 +114,7 @@ func (s *State) finishDurability(old *Partition, f *Finish) error {
 		next.Members[i].Cert = -1
 	}
 	next.certifyCaughtUp(f)
-	s.commit(old, next, noDataLoss, true)
+	s.commit(old, next, noDataLoss, bumpAlways)
 	s.partitionEvent(EventDurabilityFinished, next, f.Leader, "commit.durability is disk")
 	return nil
 }

@@ -8,6 +8,19 @@ import (
 
 // An imported topic holds a copy of another log, at the same offsets. It is read-only until it is promoted: only its importer may append,
 // delete records or add partitions. An importer identifies itself by an import epoch, and a claim fences those before it.
+//
+// The invariant is that every imported batch is written once, at its source offset, and that none follows a client's batch. The import
+// epoch cannot ensure that alone, because a leader checks it (CheckWriter) against its own metadata, which may be stale. Suppose that
+// importer 1 sends offsets 100 to 199 and hangs, and that importer 2 claims the topic and finds the log ending at 100. A leader that has
+// not applied the claim accepts the delayed request. It then applies the claim, and would append importer 2's copy of the same records at
+// 200. So every import also names the log end offset that it expects, and is rejected if the log ends elsewhere
+// (cluster/replica/import.go). That makes retries safe too. A leader rejects an import epoch that it does not know yet, so once it has
+// accepted the new importer, it never accepts the old one.
+//
+// Promotion has the same race, and starts a new leader epoch to settle it. Clients write only in that epoch or later, and importers only
+// before it. A late import is thus either truncated or precedes every client's batch, and each replica can tell from a batch's leader
+// epoch whether it was imported (ImportedBelow). A group coordinator's metadata may be stale as well, so it stores the import epoch with
+// each offset, and never lets an importer replace the offset of a client or of a later importer (fsm/group/import.go).
 
 // NoImport is the import epoch of an ordinary client.
 const NoImport int32 = 0
@@ -91,7 +104,8 @@ func (c *TopicConfigChange) CheckImport(t *Topic) error {
 			return err
 		}
 	}
-	if _, setsRule := c.Set[SettingCommitRule]; t.Importing() && (setsRule || c.Rule != "") {
+	_, setsRule := c.Set[SettingCommitRule]
+	if t.Importing() && (setsRule || c.Rule != "") {
 		return reject(ErrReadOnly, "commit.rule cannot be changed")
 	}
 	return nil
@@ -109,12 +123,21 @@ func (s *State) beginImport(t *Topic, template *Partition, requested Import) err
 	if template.Rule != RuleISR {
 		delete(t.Configs, SettingCommitRule)
 	}
-	template.Rule, template.ImportEpoch = RuleISR, s.head.deletedImportEpoch+1
+	template.Rule = RuleISR
+	template.ImportEpoch = s.head.deletedImportEpoch + 1
 	return nil
 }
 
-// importedTopics resolves the topics of a command. With repeatable, it skips those that the same importer has already promoted.
-func (s *State) importedTopics(refs []ImportRef, repeatable bool) (topics []*Topic, err error) {
+// ifPromoted says how a command treats a topic that the same importer has already promoted.
+type ifPromoted uint8
+
+const (
+	rejectPromoted ifPromoted = iota
+	skipPromoted
+)
+
+// importedTopics resolves the topics of a command.
+func (s *State) importedTopics(refs []ImportRef, promoted ifPromoted) (topics []*Topic, err error) {
 	seen := make(map[record.TopicID]bool, len(refs))
 	for _, ref := range refs {
 		t := s.head.TopicByID(ref.Topic)
@@ -127,7 +150,7 @@ func (s *State) importedTopics(refs []ImportRef, repeatable bool) (topics []*Top
 			return nil, reject(ErrImportFenced, "topic %s has import epoch %d, not %d", t.Name, t.Partitions[0].ImportEpoch, ref.Epoch)
 		case t.Importing():
 			topics = append(topics, t)
-		case !repeatable:
+		case promoted == rejectPromoted:
 			return nil, reject(ErrImportFenced, "topic %s has been promoted", t.Name)
 		}
 		seen[t.ID] = true
@@ -137,7 +160,10 @@ func (s *State) importedTopics(refs []ImportRef, repeatable bool) (topics []*Top
 
 // claimImports raises neither leader epochs nor partition epochs: the conditional append orders the writes of two importers.
 func (s *State) claimImports(c *ClaimImports) error {
-	topics, err := s.importedTopics(c.Topics, false)
+	topics, err := s.importedTopics(c.Topics, rejectPromoted)
+	if err != nil {
+		return err
+	}
 	for _, t := range topics {
 		for _, old := range t.Partitions {
 			next := old.clone()
@@ -145,13 +171,13 @@ func (s *State) claimImports(c *ClaimImports) error {
 			s.putPartition(next)
 		}
 	}
-	return err
+	return nil
 }
 
 // promoteImports starts a new leader epoch in every partition. The epoch separates imported batches from local ones in every replica,
 // also if a leader that has not yet applied this command accepts another import.
 func (s *State) promoteImports(c *PromoteImports) error {
-	topics, err := s.importedTopics(c.Topics, true)
+	topics, err := s.importedTopics(c.Topics, skipPromoted)
 	if err != nil {
 		return err
 	}
@@ -172,7 +198,8 @@ func (s *State) promoteImports(c *PromoteImports) error {
 		promoted := *t.Import
 		promoted.PromotedAt = c.Time
 		t = s.mutableTopic(t.ID)
-		if t.Import = &promoted; promoted.Rule != RuleISR {
+		t.Import = &promoted
+		if promoted.Rule != RuleISR {
 			t.Configs = Altered(t.Configs, map[string]string{SettingCommitRule: string(promoted.Rule)}, nil)
 		}
 		s.pending.topics[t.ID] = struct{}{}

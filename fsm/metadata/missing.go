@@ -50,7 +50,7 @@ func (s *State) reportMissing(c *ReportMissing) Result {
 		}
 		next := old.clone()
 		next.Missing = append(next.missingExcept(b), m)
-		s.commit(old, next, noDataLoss, true)
+		s.commit(old, next, noDataLoss, bumpAlways)
 		s.partitionEvent(EventRecordsMissing, next, b, "node %d has committed records from %d to %d that leader %d lacks: "+
 			"acks=all is rejected until an operator chooses a log", b, i.From, i.End, old.Leader)
 		return nil

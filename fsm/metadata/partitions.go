@@ -57,7 +57,7 @@ func (s *State) alterPartition(c PartitionChange) error {
 	for _, m := range c.ISR {
 		next.ISR = append(next.ISR, m.ID)
 	}
-	s.commit(old, next, noDataLoss, true)
+	s.commit(old, next, noDataLoss, bumpAlways)
 	return nil
 }
 
@@ -159,7 +159,7 @@ func (s *State) replicaDamaged(c *ReplicaDamaged) Result {
 			next.dropLeader()
 			s.electSafe(next)
 		}
-		s.commit(old, next, lost, true)
+		s.commit(old, next, lost, bumpAlways)
 		s.partitionEvent(EventReplicaDamaged, next, b, "the log of node %d is damaged and will be repaired from the leader", b)
 		return nil
 	})}
@@ -179,7 +179,7 @@ func (s *State) setMinISR(c *SetMinISR) error {
 	}
 	next := old.clone()
 	next.MinISR = c.MinISR
-	s.commit(old, next, noDataLoss, true)
+	s.commit(old, next, noDataLoss, bumpAlways)
 	return nil
 }
 

@@ -98,5 +98,8 @@ func quorumCanElect(p *Partition, broker Brokers) bool {
 // quorumIsUp reports whether the running replicas are enough for a quorum election.
 func quorumIsUp(p *Partition, broker Brokers) bool {
 	ready := func(id int32) bool { return Trusted(p, id, broker) && broker(id).MayLead() }
-	return p.Majorities(ready) || LastLeaderHolds(p, broker) && broker(p.LastLeader).MayLead()
+	if p.Majorities(ready) {
+		return true
+	}
+	return LastLeaderHolds(p, broker) && broker(p.LastLeader).MayLead()
 }

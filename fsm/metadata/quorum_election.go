@@ -9,8 +9,24 @@ import (
 	"cordwood/logstore/record"
 )
 
-// This file elects leaders under the quorum rule: an epoch begins without a leader, replicas fence older epochs and report their log
-// ends as votes, and the most up-to-date log of a majority wins.
+// This file elects leaders under the quorum rule: an epoch begins without a leader, replicas fence older epochs and report their log ends
+// as votes, and the most up-to-date log of a majority wins.
+//
+// The invariant is that the winner has every committed record, including any that the deposed leader has yet to commit. A replica reports
+// only after it has stopped fetching in older epochs, so no commit of those can count on more than it reported. A restart does not undo
+// that, because a node replays the metadata up to its own registration before it opens its logs. A committed record is on a majority, so
+// one of the voters acknowledged it, and being trusted (fsm/partition/certify.go), still has it. If the winner's last epoch is that
+// voter's, its log is at least as long a prefix of the same leader's. If it is later, the winner has all that the leader of that epoch
+// began with, which by induction includes the record. The last leader needs no majority if it has lost nothing (LastLeaderHolds): nobody
+// has committed since it led. CheckReported runs again when the election is applied, so a voter that has registered again since its
+// report invalidates the election.
+//
+// Two simpler elections lose records:
+//
+//   - Collecting the reports before the new epoch begins. B and C both report end offset 5. Leader A, cut off only from the controller,
+//     then commits offset 5 with C, and B is elected without it.
+//   - Electing the longest log. A appends offsets 0 to 4 in epoch 1 and replicates none. B commits offset 0 with C in epoch 2, and fails.
+//     A's log is longer than C's, but lacks the committed record.
 
 // ReplicaReportItem is a replica's report for a partition without a leader.
 type ReplicaReportItem struct {
@@ -44,7 +60,7 @@ func (s *State) beginElection(e ElectionStart) error {
 	next := old.clone()
 	next.dropLeader()
 	next.raiseEpoch(old)
-	s.commit(old, next, noDataLoss, true)
+	s.commit(old, next, noDataLoss, bumpAlways)
 	return nil
 }
 
@@ -61,7 +77,7 @@ func (s *State) electReported(e ReportedElection) error {
 	next.ISR = nil
 	next.setLeader(s.head.Broker(e.Leader.ID))
 	next.Member(e.Leader.ID).Cert = e.Leader.Epoch
-	s.commit(old, next, noDataLoss, true)
+	s.commit(old, next, noDataLoss, bumpAlways)
 	return nil
 }
 
@@ -157,15 +173,7 @@ func ChooseReported(p *Partition, reports []ReplicaReport, broker Brokers) (e Re
 	}
 	reported := e.Voters
 	for e.ByMajority(p) {
-		best := e.Voters[0]
-		ready := false
-		for _, r := range e.Voters {
-			better := CompareLogs(r, best)
-			mayLead := broker(r.Broker.ID).MayLead()
-			if better > 0 || better == 0 && mayLead && !ready {
-				best, ready = r, mayLead
-			}
-		}
+		best, ready := mostComplete(e.Voters, broker)
 		if ready {
 			e.Leader = best.Broker
 			return e, true, ""
@@ -176,7 +184,8 @@ func ChooseReported(p *Partition, reports []ReplicaReport, broker Brokers) (e Re
 	e.Voters = reported
 	if i := slices.IndexFunc(reported, func(r ReplicaReport) bool { return r.Broker.ID == p.LastLeader }); i >= 0 {
 		if LastLeaderHolds(p, broker) && broker(p.LastLeader).MayLead() {
-			e.Voters, e.Leader = reported[i:i+1:i+1], reported[i].Broker
+			e.Voters = []ReplicaReport{reported[i]}
+			e.Leader = reported[i].Broker
 			return e, true, ""
 		}
 	}
@@ -184,6 +193,20 @@ func ChooseReported(p *Partition, reports []ReplicaReport, broker Brokers) (e Re
 		reason = missingVoters(p, reported, broker)
 	}
 	return e, false, reason
+}
+
+// mostComplete returns the report with the most complete log, and whether its broker may lead. Among equals it returns the first that may.
+func mostComplete(reports []ReplicaReport, broker Brokers) (best ReplicaReport, bestMayLead bool) {
+	best = reports[0]
+	for _, r := range reports {
+		order := CompareLogs(r, best)
+		mayLead := broker(r.Broker.ID).MayLead()
+		winsTie := order == 0 && mayLead && !bestMayLead
+		if order > 0 || winsTie {
+			best, bestMayLead = r, mayLead
+		}
+	}
+	return best, bestMayLead
 }
 
 // missingVoters names the replicas that an election waits for.

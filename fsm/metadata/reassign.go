@@ -34,7 +34,7 @@ func (s *State) reassign(r Reassignment) error {
 	next := old.clone()
 	if SameSet(r.Target, old.Replicas) {
 		next.Replicas = slices.Clone(r.Target)
-		s.commit(old, next, noDataLoss, false)
+		s.commit(old, next, noDataLoss, bumpIfChanged)
 		s.partitionEvent(EventReassigned, next, NoNode, "the replicas %v are preferred in the order %v", old.Replicas, next.Replicas)
 		return nil
 	}
@@ -43,7 +43,7 @@ func (s *State) reassign(r Reassignment) error {
 	next.Excluded = s.excludedAfter(old, r.Target)
 	next.begin(old)
 	next.rebuildMembers(old)
-	s.commit(old, next, noDataLoss, false)
+	s.commit(old, next, noDataLoss, bumpIfChanged)
 	s.partitionEvent(EventReassignBegun, next, NoNode, "the replicas %v are being replaced by %v", old.Replicas, r.Target)
 	return nil
 }
@@ -161,7 +161,7 @@ func (s *State) enterJoint(j JointEntry) error {
 	next.NewReplicas, next.Adding = old.Adding, nil
 	next.Throttle = nil
 	next.begin(old)
-	s.commit(old, next, noDataLoss, false)
+	s.commit(old, next, noDataLoss, bumpIfChanged)
 	s.partitionEvent(EventReassignJoint, next, NoNode, "the replicas %v and %v are in joint consensus until the new ones catch up",
 		next.Replicas, next.NewReplicas)
 	return nil
@@ -272,7 +272,7 @@ func (s *State) commitMembers(old, next *Partition) {
 	if next.Leader == NoNode {
 		s.electSafe(next)
 	}
-	s.commit(old, next, noDataLoss, true)
+	s.commit(old, next, noDataLoss, bumpAlways)
 }
 
 // mayBeInISR reports whether a node's role allows it in the ISR: under the quorum rule a replica being added is only an observer.

@@ -116,7 +116,7 @@ func (s *State) unsafeElect(e UnsafeElection) error {
 	if s.head.level >= GroupsLevel {
 		next.LossLeader = e.Leader.ID
 	}
-	s.commit(old, next, allLost, true)
+	s.commit(old, next, allLost, bumpAlways)
 	s.partitionEvent(EventDataLoss, next, e.Leader.ID, "%s", lossDetail(&e))
 	s.pending.events[len(s.pending.events)-1].Unsafe = &e
 	return nil

@@ -50,9 +50,16 @@ func elr(old, next *Partition, lost lostIn) []int32 {
 	return out
 }
 
-// commit stores next as the record after old: it computes the ELR and raises the epochs. If nothing changed, it stores
-// nothing, unless force raises the partition epoch anyway. The caller must not change next afterwards.
-func (s *State) commit(old, next *Partition, lost lostIn, force bool) {
+// epochBump says when commit raises the partition epoch.
+type epochBump uint8
+
+const (
+	bumpIfChanged epochBump = iota // an unchanged record is not stored
+	bumpAlways
+)
+
+// commit stores next as the record after old: it computes the ELR and raises the epochs. The caller must not change next afterwards.
+func (s *State) commit(old, next *Partition, lost lostIn, bump epochBump) {
 	next.ISR = inReplicaOrder(next, next.ISR)
 	next.ELR = elr(old, next, lost)
 	pruneMissing(old, next, lost)
@@ -60,7 +67,7 @@ func (s *State) commit(old, next *Partition, lost lostIn, force bool) {
 	if leaderChanged {
 		next.raiseEpoch(old)
 	}
-	if !force && !changes(old, next) {
+	if bump == bumpIfChanged && !changes(old, next) {
 		return
 	}
 	next.PartitionEpoch = old.PartitionEpoch + 1
@@ -93,7 +100,7 @@ func (s *State) evictBrokers(brokers []int32, lost func(p *Partition, id int32) 
 			next.dropLeader()
 			s.electSafe(next)
 		}
-		s.commit(old, next, lostHere, false)
+		s.commit(old, next, lostHere, bumpIfChanged)
 	}
 }
 

@@ -53,6 +53,12 @@ func NeedsMarker(rec *metadata.Partition, f Facts) bool {
 	return changeOf(rec) == changeRule || rec.Rule == metadata.RuleQuorum && f.EndOffset() > hw
 }
 
+// Values of startChange's markerAppended.
+const (
+	atEpochStart = true // NewLeader's caller has appended the epoch marker that a change needs
+	withinEpoch  = false
+)
+
 // startChange starts tracking a change that began with the latest partition record. It sets the change point immediately, or requests
 // an epoch marker and leaves that to OnMarker.
 func (l *Leader) startChange(f Facts, markerAppended bool, now time.Time) Effects {

@@ -39,6 +39,17 @@ func (l *Leader) committed(f Facts) (h int64, ok bool) {
 }
 
 // minISROffset returns the lowest match offset in the maximal ISR: the committed ISR plus all pending proposals.
+//
+// The invariant of the isr rule is that every replica which the controller may elect, from the ISR or the ELR, has every record below the
+// high watermark. The leader's copy of the ISR may be stale, but only on the safe side. Within a leader epoch the controller adds a
+// replica only at the leader's proposal. The leader proposes one only if it has everything committed (mayJoin), waits for it from before
+// the proposal is sent, and stops waiting for a replica only after applying a partition record without it. A replica enters the ELR only
+// while the ISR is below min.insync.replicas, and nothing commits then, so it stays complete. A deposed leader therefore needs no lease:
+// it cannot commit without its successor, which no longer fetches from it.
+//
+// Waiting for the committed ISR alone would lose records. Let the ISR be {A, B}. Leader A proposes to add C, and the controller accepts.
+// Before A applies that record, it commits offset 7 on A and B, and fails. The controller may now elect C, which lacks offset 7. Nor may
+// a rejection or a timeout end the wait for C, because a retry of the same proposal may still be accepted.
 func (l *Leader) minISROffset(f Facts) int64 {
 	low := l.minOffset(l.rec.ISR, f)
 	for _, p := range l.proposals {
@@ -56,6 +67,18 @@ func (l *Leader) minOffset(set []int32, f Facts) int64 {
 }
 
 // quorumOffset returns the highest offset replicated to a write quorum; during joint consensus, of both replica sets.
+//
+// The invariant of the quorum rule is that every later leader has every record below the high watermark. A write quorum is at least a
+// majority, so it shares a replica with the voters of any election by majority, and the winner's log is at least as up to date as that
+// replica's: by last epoch first, then by end offset (fsm/metadata/quorum_election.go). That comparison protects a record only if the
+// write quorum also holds a record of the current leader epoch at or after it. So, as in Raft, committed accepts this offset only if the
+// record before it is of this epoch, and older records commit with that one. The epoch marker (NeedsMarker) provides such a record on an
+// idle partition. Only match offsets reported in this epoch count, because a follower may have truncated since an earlier one.
+//
+// Counting replicas regardless of the epoch would lose records. In epoch 1, leader A appends x at offset 0 and replicates it to nobody.
+// In epoch 2, C is elected by B and C, and appends y at offset 0, also alone. In epoch 3, A is elected by A and B, and copies x to B. Now
+// x is on a majority, but if A fails, C's last epoch 2 beats B's last epoch 1, and y replaces x. Once B also has A's marker of epoch 3, C
+// cannot win.
 func (l *Leader) quorumOffset(f Facts) int64 {
 	c := l.quorumOf(l.rec.Replicas, f)
 	if len(l.rec.NewReplicas) > 0 {
@@ -109,7 +132,7 @@ func (l *Leader) MayAppend(acks int16, brokers Brokers, now time.Time) error {
 		if len(l.rec.Missing) > 0 {
 			return ErrRecordsMissing
 		}
-		if l.rec.Rule != metadata.RuleQuorum && len(l.rec.ISR) < int(l.rec.MinISR) {
+		if l.underMinISR() {
 			return ErrNotEnoughReplicas
 		}
 		enough := reachable(l.rec.Replicas, l.rec.MinISR, brokers) && reachable(l.rec.NewReplicas, l.rec.MinISR, brokers)
@@ -121,6 +144,11 @@ func (l *Leader) MayAppend(acks int16, brokers Brokers, now time.Time) error {
 		return ErrNotEnoughReplicas
 	}
 	return nil
+}
+
+// underMinISR reports whether the isr rule applies and the ISR is too small for it to commit.
+func (l *Leader) underMinISR() bool {
+	return l.rec.Rule != metadata.RuleQuorum && len(l.rec.ISR) < int(l.rec.MinISR)
 }
 
 // reachable reports whether a set has as many unfenced replicas as a commit needs; an empty set needs none.
@@ -136,7 +164,10 @@ func reachable(set []int32, minISR int32, brokers Brokers) bool {
 
 // needsCommit reports whether acks requires a commit: acks=all, or a replica count of at least the write quorum.
 func (l *Leader) needsCommit(acks int16) bool {
-	return acks == AcksAll || acks > 1 && int(acks) >= metadata.WriteQuorum(len(l.rec.Replicas), l.rec.MinISR)
+	if acks == AcksAll {
+		return true
+	}
+	return acks > 1 && int(acks) >= metadata.WriteQuorum(len(l.rec.Replicas), l.rec.MinISR)
 }
 
 // Acked reports whether a batch is acknowledged for these acks; last is the offset of its last record. The error is
@@ -149,7 +180,7 @@ func (l *Leader) Acked(acks int16, last int64, f Facts) (bool, error) {
 		return false, nil
 	case acks != AcksAll && l.replicasHolding(last, f) < int(acks):
 		return false, nil
-	case l.needsCommit(acks) && l.rec.Rule != metadata.RuleQuorum && len(l.rec.ISR) < int(l.rec.MinISR):
+	case l.needsCommit(acks) && l.underMinISR():
 		return true, ErrNotEnoughReplicasAppend
 	}
 	return true, nil

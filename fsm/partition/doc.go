@@ -19,6 +19,8 @@
 //     fetch response: append, truncate, reset, or quarantine.
 //   - follower_reads.go: which follower may serve a consumer (KIP-392).
 //   - isr.go: ISR shrink and expansion. A proposal joins the maximal ISR at once; only a newer partition record clears it.
+//   - certify.go: when a replica that may have lost records can vote again.
+//   - compaction.go: when replicas of a compacted topic may remove tombstones.
 //   - change.go: changes of commit rule, durability and replicas, and when they are complete.
 //   - quota.go: whether throttled replicas have to wait.
 //   - effects.go: what the caller provides (Facts, Brokers, Options) and what it has to do (Effects).

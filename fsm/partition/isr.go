@@ -41,7 +41,9 @@ func (l *Leader) ticking(f Facts, eligible func(*progress) bool) bool {
 			continue
 		}
 		inSync := slices.Contains(l.rec.ISR, m.id)
-		if inSync && l.positionOf(m.id, f) < f.EndOffset() || !inSync && m.brokerEpoch != 0 && eligible(m) {
+		mayLeave := inSync && l.positionOf(m.id, f) < f.EndOffset()
+		mayEnter := !inSync && m.brokerEpoch != 0 && eligible(m)
+		if mayLeave || mayEnter {
 			return true
 		}
 	}
@@ -109,9 +111,10 @@ func (l *Leader) lagging(m *progress, f Facts, now time.Time) bool {
 
 // mayJoin reports whether a replica may be added to the ISR.
 func (l *Leader) mayJoin(m *progress, brokers Brokers, f Facts, now time.Time) bool {
+	addingUnderISRRule := l.rec.Rule.ElectBy() != metadata.RuleQuorum && slices.Contains(l.rec.Adding, m.id)
 	switch {
-	case !slices.Contains(l.rec.Replicas, m.id) && (l.rec.Rule.ElectBy() == metadata.RuleQuorum || !slices.Contains(l.rec.Adding, m.id)):
-		return false // only replicas, and those being added under the ISR rule
+	case !slices.Contains(l.rec.Replicas, m.id) && !addingUnderISRRule:
+		return false
 	case m.brokerEpoch == 0: // has not fetched in this epoch
 		return false
 	case m.silent || !m.brokerMayJoin(brokers):

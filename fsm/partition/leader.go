@@ -76,7 +76,7 @@ func NewLeader(me int32, brokerEpoch int64, rec *metadata.Partition, epochStart 
 	l := &Leader{me: me, brokerEpoch: brokerEpoch, opt: opt, epochStart: epochStart, lastEnd: f.EndOffset(), since: now}
 	l.hw = min(max(f.HighWatermark(), f.StartOffset()), epochStart)
 	l.setRecord(rec, now)
-	e := l.startChange(f, true, now)
+	e := l.startChange(f, atEpochStart, now)
 	e.merge(l.advance(f))
 	e.Flush = e.Flush || l.unflushed(f)
 	e.merge(l.certifyNext(brokers, now))
@@ -110,7 +110,8 @@ func (l *Leader) setRecord(rec *metadata.Partition, now time.Time) (forgotten []
 			m = old[k]
 		}
 		if changed && id != l.me && m.brokerEpoch != 0 && l.progressInvalid(rec, id) {
-			m, forgotten = progress{id: id, logStart: -1}, append(forgotten, id)
+			m = progress{id: id, logStart: -1}
+			forgotten = append(forgotten, id)
 		}
 		if m.lastCaughtUp.IsZero() && slices.Contains(rec.ISR, id) {
 			m.lastCaughtUp = now
@@ -148,7 +149,7 @@ func (l *Leader) OnView(rec *metadata.Partition, brokers Brokers, f Facts, now t
 		l.proposals = nil
 	}
 	forgotten := l.setRecord(rec, now)
-	e := l.startChange(f, false, now)
+	e := l.startChange(f, withinEpoch, now)
 	e.merge(l.advance(f))
 	e.merge(l.maybeProposeISR(brokers, f, now))
 	e.merge(l.finish(brokers, f, now))
@@ -172,7 +173,8 @@ func (l *Leader) OnAppend(f Facts, now time.Time) Effects {
 // Heard updates a follower's last fetch time for an incremental fetch that omitted this partition because it was unchanged.
 func (l *Leader) Heard(replica int32, brokerEpoch int64, at time.Time) {
 	if m := l.member(replica); m != nil && m.brokerEpoch == brokerEpoch && at.After(m.lastFetch) {
-		m.lastFetch, m.silent = at, false
+		m.lastFetch = at
+		m.silent = false
 	}
 }
 
@@ -192,7 +194,9 @@ func (l *Leader) OnFetch(q Fetch, brokers Brokers, f Facts, now time.Time) (Verd
 	if m == nil || q.Replica == l.me {
 		return Verdict{Err: ErrNotReplica}, Effects{}
 	}
-	if b := brokers.Broker(q.Replica); q.BrokerEpoch < m.brokerEpoch || b != nil && q.BrokerEpoch < b.Epoch {
+	b := brokers.Broker(q.Replica)
+	registeredAgain := b != nil && q.BrokerEpoch < b.Epoch
+	if registeredAgain || q.BrokerEpoch < m.brokerEpoch {
 		return Verdict{Err: ErrStaleBrokerEpoch}, Effects{}
 	}
 	if r := l.rec.Member(q.Replica); r.JoinPE != q.JoinPE {
@@ -224,8 +228,11 @@ func (l *Leader) onProgress(m *progress, brokers Brokers, f Facts, now time.Time
 // fetch offset, beyond which the logs are not known to match. A follower always fetches before it acknowledges.
 func (l *Leader) OnAck(replica int32, brokerEpoch int64, leaderEpoch int32, off int64, brokers Brokers, f Facts, now time.Time) Effects {
 	m := l.member(replica)
-	if m == nil || leaderEpoch != l.rec.LeaderEpoch || m.brokerEpoch == 0 || brokerEpoch != m.brokerEpoch ||
-		off > min(m.fetched, f.EndOffset()) {
+	if m == nil || leaderEpoch != l.rec.LeaderEpoch {
+		return Effects{}
+	}
+	hasFetched := m.brokerEpoch != 0 && brokerEpoch == m.brokerEpoch
+	if !hasFetched || off > min(m.fetched, f.EndOffset()) {
 		return Effects{}
 	}
 	m.off = off
@@ -288,7 +295,10 @@ func (l *Leader) updateProgress(m *progress, q Fetch, f Facts, now time.Time) {
 		m.off = off
 	}
 	m.updateCaughtUp(end, now)
-	m.fetched, m.logStart, m.lastFetch, m.cleaned = q.Offset, q.LogStart, now, q.Cleaned
+	m.fetched = q.Offset
+	m.logStart = q.LogStart
+	m.lastFetch = now
+	m.cleaned = q.Cleaned
 	m.servesConsumers = q.ServesConsumers
 	m.silent = false
 }
@@ -314,37 +324,6 @@ func (l *Leader) brokerEpochOf(m *progress) int64 {
 		return l.brokerEpoch
 	}
 	return m.brokerEpoch
-}
-
-// certifyNext requests the first certification that is due.
-func (l *Leader) certifyNext(brokers Brokers, now time.Time) Effects {
-	for i := range l.match {
-		if e := l.certify(&l.match[i], brokers, now); e.Certify != nil {
-			return e
-		}
-	}
-	return Effects{}
-}
-
-// certify requests certification of a replica that may have lost records or was never certified, once it has everything that was in
-// this log at its first fetch. That includes the leader, whose log is complete: the ISR rule may elect a replica before its
-// certification is applied, and the new epoch fences that certification.
-func (l *Leader) certify(m *progress, brokers Brokers, now time.Time) Effects {
-	r, b, be := l.rec.Member(m.id), brokers.Broker(m.id), l.brokerEpochOf(m)
-	if r == nil || b == nil || be == 0 || b.Epoch != be {
-		return Effects{}
-	}
-	if r.Cert >= b.LossPower && r.Cert >= 0 || m.off < m.certPoint || now.Sub(m.certifiedAt) < l.opt.Retry && !m.certifiedAt.IsZero() {
-		return Effects{}
-	}
-	m.certifiedAt = now
-	return Effects{Certify: &metadata.Certification{
-		Partition:         l.rec.ID,
-		LeaderEpoch:       l.rec.LeaderEpoch,
-		LeaderBrokerEpoch: l.brokerEpoch,
-		Broker:            metadata.BrokerEpoch{ID: m.id, Epoch: be},
-		JoinPE:            r.JoinPE,
-	}}
 }
 
 // LogStart is the lowest log start of the live replicas; one that has not reported any counts as -1. DeleteRecords waits
@@ -378,7 +357,8 @@ func (l *Leader) Replicas(f Facts, now time.Time) []ReplicaView {
 			LastFetch: m.lastFetch, LastCaughtUp: m.lastCaughtUp}
 		switch {
 		case m.id == l.me:
-			v.Position, v.LogEnd, v.LastFetch, v.LastCaughtUp = Position(l.rec, f), f.EndOffset(), now, now
+			v.Position, v.LogEnd = Position(l.rec, f), f.EndOffset()
+			v.LastFetch, v.LastCaughtUp = now, now
 		case m.brokerEpoch != 0:
 			v.Position, v.LogEnd = m.off, m.fetched
 		}

@@ -10,17 +10,27 @@ import (
 // bumpingEndVersion is the first version of EndTxn that uses transaction version 2.
 const bumpingEndVersion = 5
 
+// epochAction says what the end of a transaction does to the producer epoch.
+type epochAction uint8
+
+const (
+	keepEpoch epochAction = iota // transaction version 1
+	bumpEpoch                    // transaction version 2, and every forced abort
+)
+
 func (s *Shard) endTxn(req *kmsg.EndTxnRequest) (kmsg.Response, *kerr.Error) {
 	e, err := s.find(req.TransactionalID)
 	if err != nil {
 		return nil, err
 	}
-	p, next := Producer{req.ProducerID, req.ProducerEpoch}, noProducer
+	p := Producer{req.ProducerID, req.ProducerEpoch}
+	next := noProducer
 	if req.Version < bumpingEndVersion {
 		err = s.endV1(e, p, req.Commit)
 	} else {
 		err = s.endV2(e, p, req.Commit)
-		if next = e.producer; e.nextID >= 0 {
+		next = e.producer
+		if e.nextID >= 0 {
 			next = Producer{ID: e.nextID}
 		}
 	}
@@ -35,7 +45,7 @@ func (s *Shard) endV1(e *entry, p Producer, commit bool) *kerr.Error {
 	case e.prepared():
 		return kerr.ConcurrentTransactions
 	case e.state == Ongoing:
-		return s.end(e, commit, false)
+		return s.end(e, commit, keepEpoch)
 	case e.DataLost && !commit: // the producer has learned of the failure, and may begin its next transaction
 		next := e.durable
 		next.DataLost = false
@@ -57,15 +67,18 @@ func (s *Shard) endV2(e *entry, p Producer, commit bool) *kerr.Error {
 		return kerr.InvalidTxnState
 	}
 	// An abort needs no ongoing transaction: the client cannot know whether a failed Produce began one.
-	return s.end(e, commit, true)
+	return s.end(e, commit, bumpEpoch)
 }
 
 func (s *Shard) retryEndV2(e *entry, commit bool) *kerr.Error {
 	if commit && e.Forced {
 		return kerr.ProducerFenced // INVALID_TXN_STATE would be fatal to Kafka Streams (KAFKA-20785)
 	}
-	if err := e.checkOutcome(commit); err != nil || e.producer.Epoch <= maxClientEpoch {
+	if err := e.checkOutcome(commit); err != nil {
 		return err
+	}
+	if e.producer.Epoch <= maxClientEpoch {
+		return nil
 	}
 	next := e.durable // forceAbort took the last epoch
 	if err := s.reserveProducerID(&next); err != nil {
@@ -88,7 +101,7 @@ func (d *durable) checkOutcome(commit bool) *kerr.Error {
 }
 
 // end decides the outcome at the producer's request.
-func (s *Shard) end(e *entry, commit, bump bool) *kerr.Error {
+func (s *Shard) end(e *entry, commit bool, epoch epochAction) *kerr.Error {
 	if commit && s.now.Image.Index() < e.MetadataIndex {
 		return kerr.CoordinatorLoadInProgress // metadata older than the previous coordinator's could hide a loss
 	}
@@ -97,7 +110,11 @@ func (s *Shard) end(e *entry, commit, bump bool) *kerr.Error {
 		next.begin(s.now.Wall)
 	}
 	next.DataLost = commit && slices.ContainsFunc(e.partitions, s.lostData)
-	next.decide(commit && !next.DataLost, bump)
+	outcome := PrepareAbort
+	if commit && !next.DataLost {
+		outcome = PrepareCommit
+	}
+	next.decide(outcome, epoch)
 	if err := s.reserveProducerID(&next); err != nil {
 		return err
 	}
@@ -121,26 +138,30 @@ func (s *Shard) lostData(p Partition) bool {
 func (s *Shard) forceAbort(e *entry, cause EventKind, retry Producer) {
 	s.event(cause, e.id, e.producer)
 	next := e.durable
-	next.decide(false, true)
+	next.decide(PrepareAbort, bumpEpoch)
 	if s.predatesLoss(e) {
 		next.Aborted = e.Aborted // a lost record may have committed the transaction
 	}
-	next.Retry, next.Forced = retry, true
+	next.Retry = retry
+	next.Forced = true
 	s.prepare(e, next)
 }
 
-// decide moves from Ongoing to Prepare*.
-func (d *durable) decide(commit, bump bool) {
-	proof := &d.Aborted
-	if d.state = PrepareAbort; commit {
-		d.state, proof = PrepareCommit, &d.Committed
-	}
-	if !bump {
-		d.version, d.EpochShared = 0, true
+// decide moves from Ongoing to outcome, which is PrepareCommit or PrepareAbort. If the transaction was the only one in its epoch, it also
+// records the producer under that outcome, for Resolve.
+func (d *durable) decide(outcome State, epoch epochAction) {
+	d.state = outcome
+	if epoch == keepEpoch {
+		d.version = 0
+		d.EpochShared = true
 		return
 	}
 	if !d.EpochShared && len(d.partitions) > 0 {
-		*proof = d.producer
+		if outcome == PrepareCommit {
+			d.Committed = d.producer
+		} else {
+			d.Aborted = d.producer
+		}
 	}
 	d.version = bumpingVersion
 	d.bumpEpoch(d.producer)

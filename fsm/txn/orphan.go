@@ -6,6 +6,22 @@ import (
 	"cordwood/fsm/partition"
 )
 
+// A coordinator stops sending a transaction marker once it is committed. If an unsafe election then loses the marker, or the coordinator
+// loses its own state, the transaction stays open in that partition and holds back the last stable offset forever. The partition's leader
+// has to end it.
+//
+// The invariant is that records are committed only by the decision for their own transaction, and that an abort which may discard
+// committed records is reported as data loss. The leader rejects the producer's batches and markers while it has an orphan
+// (cluster/replica/txn_append.go), so nothing else can extend or end it. It commits only if Status.Committed names the orphan's producer
+// id and epoch. The coordinator sets that only for a transaction that was alone in its epoch, so the pair identifies it. With no recorded
+// outcome, the leader first has the producer fenced, so that it cannot commit the rest of the transaction elsewhere, and then aborts
+// (MayLoseData).
+//
+// Taking the outcome from the coordinator's current state, or from its next marker, would commit aborted records. Under transaction
+// version 1, a producer aborts T1 and partition P loses the ABORT marker. The producer then commits T2 in the same epoch: the state is
+// CompleteCommit, and a COMMIT marker in P would cover T1's records. Always aborting is wrong too: if T1 committed in P and Q, and P lost
+// the marker, consumers would see only Q's half, even where the coordinator can prove the commit.
+
 // Resolution is a partition leader's next step for an orphaned or overdue transaction.
 type Resolution uint8
 
@@ -19,9 +35,6 @@ const (
 
 // Resolve decides how a leader ends an open transaction. status must be committed state that was read after open; an unknown producer
 // requires a response from every shard. fenced means that status is the result of fencing the producer.
-//
-// The coordinator's state alone never justifies a commit: under transaction version 1 it may be that of a later transaction in the same
-// epoch, after an ABORT marker was lost.
 func Resolve(open partition.OpenTxn, status Status, fenced bool) Resolution {
 	switch {
 	case !status.Known:
@@ -53,7 +66,8 @@ func ProducerOf(open partition.OpenTxn) Producer {
 // Running reports whether the coordinator has open as an ongoing transaction, which it will end at the latest after the timeout that it
 // granted. That timeout may exceed the maximum that the partition's leader is configured with.
 func Running(open partition.OpenTxn, status Status) bool {
-	return !open.Orphaned && status.Known && status.State == Ongoing && status.Producer == ProducerOf(open) && includes(status, open)
+	ongoing := status.Known && status.State == Ongoing && status.Producer == ProducerOf(open)
+	return !open.Orphaned && ongoing && includes(status, open)
 }
 
 func markerPending(open partition.OpenTxn, status Status) bool {

@@ -23,7 +23,7 @@ var Compaction = []Mutant{
 		{logstore, `if !w.fillerPending { return nil }`, `if w.fillerPending = false; !w.fillerPending { return nil }`},
 	}},
 	{"fillEpoch", "an empty batch spans two epochs", []Edit{
-		{logstore, `if w.fillerPending && w.epoch == h.LeaderEpoch && h.LastOffset()-w.first < math.MaxInt32 {`,
+		{logstore, `if followsFiller && h.LastOffset()-w.first < math.MaxInt32 {`,
 			`if w.fillerPending && h.LastOffset()-w.first < math.MaxInt32 {`},
 	}},
 	{"trim", "a follower whose log ends inside an empty batch gets all of it", []Edit{
@@ -93,7 +93,7 @@ var Compaction = []Mutant{
 		{partition, `c.Gone = a.Gone`, `c.Gone = own.Gone`},
 	}},
 	{"goneKnown", "a replica that has taken that over starts over again and again", []Edit{
-		{partition, `end > start && tombstonesRemovedBelow < leaderRemovedBelow`, `end > start`},
+		{partition, `tombstonesRemovedBelow >= leaderRemovedBelow`, `false`},
 	}},
 	{"numbersLast", "a leader reads these numbers before the records that they are about", []Edit{
 		{replica, "c := p.log.Compacted()\na.Whole, a.Gone = c.Whole, c.Gone\np.mu.Unlock()",

@@ -43,7 +43,7 @@ var Imports = []Mutant{
 			`Base: base, Last: min(end-1, int64(len(b.Records))-1), End: end, AppendTime: record.NoTimestamp`},
 	}},
 	{"importQuorum", "a read-only topic uses the quorum rule, whose epoch markers take offsets", []Edit{
-		{metadata, `template.Rule, template.ImportEpoch = RuleISR,`, `template.ImportEpoch =`},
+		{metadata, `template.Rule = RuleISR template.ImportEpoch =`, `template.ImportEpoch =`},
 	}},
 	{"importRuleChange", "the commit rule of a read-only topic can be changed", []Edit{
 		{metadata, `t.Importing() && (setsRule || c.Rule != "")`, `setsRule && false`},

@@ -18,7 +18,7 @@ var Transactions = []Mutant{
 		{txn, `s.clock.check.Elapsed(s.now.Wall, since)`, `0 * since`},
 	}},
 	{"txnAbortKeepsEpoch", "a producer continues after the coordinator has aborted its transaction", []Edit{
-		{txn, `next.decide(false, true)`, `next.decide(false, false)`},
+		{txn, `next.decide(PrepareAbort, bumpEpoch)`, `next.decide(PrepareAbort, keepEpoch)`},
 	}},
 	{"txnAnyEpoch", "the coordinator accepts requests with an old producer epoch", []Edit{
 		{txn, `case !d.isCurrent(p):`, `case false:`},
@@ -53,7 +53,7 @@ var Transactions = []Mutant{
 		{replica, `m.Sequence <= t.MarkerSequence`, `false`},
 	}},
 	{"txnDuplicateEarly", "a duplicate marker is acknowledged before the original is committed", []Edit{
-		{replica, `end := p.log.EndOffset(); b.redundant`, `end := p.log.HighWatermark(); b.redundant`},
+		{replica, `if b.redundant { end := p.log.EndOffset()`, `if b.redundant { end := p.log.HighWatermark()`},
 	}},
 
 	// Orphaned transactions.
