@@ -165,11 +165,6 @@ func (r *aclFlags) register(a *app, cmd *cobra.Command) {
 	f.BoolVar(&r.consumer, "consumer", false, "ACLs for a consumer: read and describe on --topic, read on --group")
 }
 
-// registerAs adds --as to a command whose --user names its target instead of the caller.
-func (a *app) registerAs(cmd *cobra.Command) {
-	cmd.Flags().StringVar(&a.login.user, "as", "", "User to authenticate as; --user in other commands ("+userVariable+")")
-}
-
 // resource is what a flag names, and the operations that --producer and --consumer mean on it.
 type resource struct {
 	kind     kmsg.ACLResourceType

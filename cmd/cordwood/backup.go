@@ -17,10 +17,7 @@ import (
 	"cordwood/fsm/metadata"
 )
 
-const (
-	maxParallel      = 64
-	incompletePrefix = "not a complete backup (running, interrupted, partly pruned, or its manifest is lost): "
-)
+const incompletePrefix = "not a complete backup (running, interrupted, partly pruned, or its manifest is lost): "
 
 // backupFlags are the flags that the backup commands share.
 type backupFlags struct {

@@ -148,3 +148,8 @@ func (l *requestLog) OnBrokerConnect(meta kgo.BrokerMetadata, took time.Duration
 	}
 	fmt.Fprintf(l.app.err, "dial %s: %s\n", to, took.Round(time.Microsecond))
 }
+
+const (
+	propagationTimeout = 2 * time.Second       // for a metadata change to reach all nodes
+	pollInterval       = 20 * time.Millisecond // while waiting for it
+)

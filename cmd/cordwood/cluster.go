@@ -39,23 +39,6 @@ func nodeRows(w io.Writer, nodes []client.Node) {
 	throttleRows(w, nodes)
 }
 
-// throttleRows names the nodes that replicate at a limited rate.
-func throttleRows(w io.Writer, nodes []client.Node) {
-	for _, n := range nodes {
-		if n.LeaderRate != nil || n.FollowerRate != nil {
-			fmt.Fprintf(w, "throttled replicas: node %d sends %s, fetches %s\n", n.ID, formatRate(n.LeaderRate), formatRate(n.FollowerRate))
-		}
-	}
-}
-
-// formatRate formats bytes per second; nil is unlimited.
-func formatRate(rate *int64) string {
-	if rate == nil {
-		return "without limit"
-	}
-	return fmt.Sprintf("at most %d B/s", *rate)
-}
-
 func (v *clusterView) names() []string { return []string{v.ID} }
 
 func newClusterCommand(a *app) *cobra.Command {

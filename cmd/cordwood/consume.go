@@ -2,12 +2,10 @@ package main
 
 import (
 	"context"
-	"encoding/base64"
 	"fmt"
 	"strconv"
 	"strings"
 	"time"
-	"unicode/utf8"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -30,21 +28,6 @@ type recordView struct {
 	ProducerID    int64     `json:"producerId"`
 	ProducerEpoch int16     `json:"producerEpoch"`
 	Transactional bool      `json:"transactional"`
-}
-
-// text is a string or null.
-type text = *string
-
-// textOf returns b as a string, base64-encoded if it is not UTF-8.
-func textOf(b []byte) text {
-	if b == nil {
-		return nil
-	}
-	s := string(b)
-	if !utf8.ValidString(s) {
-		s = "base64:" + base64.StdEncoding.EncodeToString(b)
-	}
-	return &s
 }
 
 var codecNames = []string{"none", "gzip", "snappy", "lz4", "zstd"}
@@ -75,16 +58,6 @@ type consumeOptions struct {
 	partitions []int32
 	committed  bool   // read_committed
 	rack       string // empty: read from the leaders
-}
-
-// readReplicaLease is how long a reader stays with a follower before it asks the leader again. franz-go does not leave one that is down.
-const readReplicaLease = 10 * time.Second
-
-func isolationLevel(committed bool) kgo.Opt {
-	if committed {
-		return kgo.FetchIsolationLevel(kgo.ReadCommitted())
-	}
-	return kgo.FetchIsolationLevel(kgo.ReadUncommitted())
 }
 
 func newConsumeCommand(a *app) *cobra.Command {
@@ -227,108 +200,6 @@ func (a *app) recordWriter(format string) (func(*kgo.Record) error, error) {
 		_, err := a.out.Write(line)
 		return err
 	}, nil
-}
-
-// startAt is a parsed -O.
-type startAt struct {
-	kind  byte // 'b' beginning, 'e' end, 'a' absolute, '@' time
-	delta int64
-}
-
-// parseStart parses a flag such as -O. Negative durations are relative to now.
-func parseStart(flag, s string, now time.Time) (startAt, error) {
-	bad := func() (startAt, error) {
-		return startAt{}, usage(fmt.Sprintf("%s %s: write beginning, end, 47, +5, -5 or @time", flag, s))
-	}
-	switch s {
-	case "beginning", "earliest", "start", "oldest":
-		return startAt{kind: 'b'}, nil
-	case "end", "latest", "newest":
-		return startAt{kind: 'e'}, nil
-	case "":
-		return bad()
-	}
-	if t, ok := strings.CutPrefix(s, "@"); ok {
-		if ms, err := strconv.ParseInt(t, 10, 64); err == nil && ms >= 0 {
-			return startAt{'@', ms}, nil
-		}
-		if ago, err := time.ParseDuration(t); err == nil && ago < 0 {
-			return startAt{'@', now.Add(ago).UnixMilli()}, nil
-		}
-		for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05", "2006-01-02"} {
-			if at, err := time.Parse(layout, t); err == nil {
-				return startAt{'@', at.UnixMilli()}, nil
-			}
-		}
-		return bad()
-	}
-	n, err := strconv.ParseInt(s, 10, 64)
-	switch {
-	case err != nil:
-		return bad()
-	case s[0] == '+':
-		return startAt{'b', n}, nil
-	case s[0] == '-':
-		return startAt{'e', n}, nil
-	}
-	return startAt{'a', n}, nil
-}
-
-// partitionsOf returns the partitions of a topic, or checks that it has the wanted ones.
-func (a *app) partitionsOf(ctx context.Context, c *client.Client, topic string, only []int32) ([]int32, error) {
-	ctx, cancel := context.WithTimeout(ctx, a.timeout)
-	defer cancel()
-	leaders, err := c.Leaders(ctx, topic)
-	if err != nil {
-		return nil, err
-	}
-	for _, p := range only {
-		if err := leaders.Check(topic, p); err != nil {
-			return nil, err
-		}
-	}
-	if len(only) > 0 {
-		return only, nil
-	}
-	var all []int32
-	for p := range leaders.Nodes {
-		all = append(all, int32(p))
-	}
-	return all, nil
-}
-
-// startOffsets turns a start into an offset for each partition.
-func startOffsets(ctx context.Context, c *client.Client, topic string, partitions []int32, from startAt) (map[int32]int64, error) {
-	starts, err := c.AllOffsets(ctx, topic, partitions, client.First)
-	if err != nil || from.kind == 'b' && from.delta == 0 {
-		return starts, err
-	}
-	ends, err := c.AllOffsets(ctx, topic, partitions, client.End)
-	if err != nil {
-		return nil, err
-	}
-	var times map[int32]int64
-	if from.kind == '@' {
-		if times, err = c.AllOffsets(ctx, topic, partitions, from.delta); err != nil {
-			return nil, err
-		}
-	}
-	out := map[int32]int64{}
-	for _, p := range partitions {
-		at := from.delta
-		switch from.kind {
-		case 'b':
-			at += starts[p]
-		case 'e':
-			at += ends[p]
-		case '@':
-			if at = times[p]; at < 0 {
-				at = ends[p] // no record as late as that
-			}
-		}
-		out[p] = min(max(at, starts[p]), ends[p])
-	}
-	return out, nil
 }
 
 // formatPart appends its piece of one record.

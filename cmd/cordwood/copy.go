@@ -17,6 +17,7 @@ const (
 	// copyTimeout replaces the default of --timeout for the requests of a copy, which should outlast a failover.
 	copyTimeout          = time.Minute
 	copyProgressInterval = 5 * time.Second
+	maxParallel          = 64
 )
 
 // reportProgress prints a line at intervals until stop is called.

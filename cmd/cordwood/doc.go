@@ -4,9 +4,12 @@
 // takes this path:
 //
 //   - main.go turns signals into the end of a context and runs the command tree of root.go.
+//   - app.go holds the streams and the global flags, which every command gets as an *app.
 //   - The command reads its flags and queries the cluster through transport/client (client.go here only connects).
 //   - The result becomes a view, which output.go prints as a table, JSON or YAML, once or with --watch again and again.
-//   - An error ends in failure.go, which prints it with a hint and chooses the exit code. errors.go explains Kafka's errors.
+//   - An error ends in failure.go, which prints it with a hint and chooses the exit code. kafka_errors.go explains Kafka's errors.
+//
+// What several commands share is in a file named for its job, such as command.go, arguments.go, prompt.go, completion.go and format.go.
 //
 // The JSON of the views, the flags and the exit codes are contracts with scripts: add to them, never change them. The files in
 // testdata hold them; UPDATE_GOLDEN=1 go test rewrites them after a deliberate change.

@@ -5,8 +5,10 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"net"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
@@ -207,14 +209,6 @@ func hintFor(err error, ke *kerr.Error) string {
 	return ""
 }
 
-// count is "1 topic", "2 topics".
-func count(n int, noun string) string {
-	if n == 1 {
-		return "1 " + noun
-	}
-	return fmt.Sprintf("%d %ss", n, noun)
-}
-
 // codeIn is the code of the Kafka error that err wraps, 0 if it wraps none.
 func codeIn(err error) int16 {
 	var ke *kerr.Error
@@ -223,3 +217,36 @@ func codeIn(err error) int16 {
 	}
 	return 0
 }
+
+// pathError gives a path that does not exist the exit code of not found.
+func pathError(err error) error {
+	if errors.Is(err, fs.ErrNotExist) {
+		return &failure{code: exitNotFound, err: err}
+	}
+	return err
+}
+
+// result combines the failures among total items into one error: partial success, or the first error if all failed.
+func (a *app) result(v view, noun string, total int, failed []error) (view, error) {
+	switch {
+	case len(failed) == 0:
+		return v, nil
+	case total == 1 && a.output != "json" && a.output != "yaml":
+		return nil, failed[0]
+	case len(failed) == total:
+		return v, failed[0]
+	}
+	return v, newFailure(exitPartial, "%d of %s failed: %w", len(failed), count(total, noun), errors.Join(failed...))
+}
+
+// deliveryTimeoutError reports that no record was acknowledged within --delivery-timeout.
+type deliveryTimeoutError struct {
+	within time.Duration
+	err    error // of the first record that failed
+}
+
+func (e *deliveryTimeoutError) Error() string {
+	return fmt.Sprintf("no record was acknowledged for %s (--delivery-timeout): %v", e.within, e.err)
+}
+
+func (e *deliveryTimeoutError) Unwrap() error { return e.err }

@@ -63,8 +63,6 @@ func after(left int64) string {
 	return "in " + howLong(left)
 }
 
-func howLong(millis int64) string { return client.HowLong(time.Duration(millis) * time.Millisecond) }
-
 func newGroupWhy(a *app) *cobra.Command {
 	return a.shaped(&cobra.Command{Use: "why NAME", Short: "Explain why a group is stalled or rebalancing",
 		Long: `Explain why a group is stalled or rebalancing, or confirm that it is consuming.

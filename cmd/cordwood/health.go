@@ -62,8 +62,6 @@ func viewReasons(reasons []client.Reason) []reasonView {
 	return out
 }
 
-const detailsShown = 10
-
 func (v *healthView) table(w io.Writer, wide bool) {
 	isProblem := func(r reasonView) bool { return r.Kind != client.TopicsHidden && r.Kind != client.NodeQuiet }
 	switch {

@@ -2,9 +2,7 @@ package main
 
 import (
 	"context"
-	"errors"
 	"fmt"
-	"io/fs"
 	"path"
 	"path/filepath"
 	"slices"
@@ -70,14 +68,6 @@ func segmentsIn(disk vfs.FS, dir string) ([]segmentFile, error) {
 	return list, nil
 }
 
-// pathError gives a path that does not exist the exit code of not found.
-func pathError(err error) error {
-	if errors.Is(err, fs.ErrNotExist) {
-		return &failure{code: exitNotFound, err: err}
-	}
-	return err
-}
-
 // toDump finds the segments that FILE|DIR means.
 func toDump(disk vfs.FS, name string) ([]segmentFile, error) {
 	info, err := disk.Stat(name)
@@ -132,13 +122,6 @@ type loggedRecord struct {
 	Sequence      int32        `json:"sequence"`
 	Transactional bool         `json:"transactional"`
 	Control       *string      `json:"control"`
-}
-
-func timestampType(h *record.Header) string {
-	if h.HasLogAppendTime() {
-		return "append"
-	}
-	return "create"
 }
 
 // controlOf returns the type of a control batch, nil for a data batch. Compaction may have emptied it.

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 	"golang.org/x/term"
 
@@ -238,4 +239,9 @@ func (a *app) promptPassword(ctx context.Context, prompt string) (string, error)
 	case <-ctx.Done():
 		return "", errors.Join(ctx.Err(), term.Restore(fd, before))
 	}
+}
+
+// registerAs adds --as to a command whose --user names its target instead of the caller.
+func (a *app) registerAs(cmd *cobra.Command) {
+	cmd.Flags().StringVar(&a.login.user, "as", "", "User to authenticate as; --user in other commands ("+userVariable+")")
 }

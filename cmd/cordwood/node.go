@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -63,13 +62,4 @@ func removeFailure(err error) error {
 		return &failure{code: exitRefused, err: err}
 	}
 	return err
-}
-
-// nodeID reads a node id, also in the form n2.
-func nodeID(s string) (int32, error) {
-	id, err := strconv.ParseInt(strings.TrimPrefix(s, "n"), 10, 32)
-	if err != nil || id < 0 {
-		return 0, usage(fmt.Sprintf("%q is not a node id; see cordwood node list", s))
-	}
-	return int32(id), nil
 }

@@ -9,15 +9,11 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"cordwood/configs"
 	"cordwood/fsm/metadata"
 	"cordwood/transport/client"
 )
 
 const (
-	defaultThrottle = "32MiB"
-	minThrottle     = 64 << 10 // a lower rate is most likely a number without its unit
-
 	operationPollInterval = 500 * time.Millisecond
 	progressInterval      = 2 * time.Second // between progress lines
 )
@@ -83,18 +79,6 @@ func (o *operationOptions) resolve(cmd *cobra.Command, watch bool) (err error) {
 		q.Rate, err = parseThrottle("--set-throttle", o.setThrottle)
 	}
 	return err
-}
-
-// parseThrottle returns bytes per second, 0 for no limit.
-func parseThrottle(flag, value string) (int64, error) {
-	if value == "off" {
-		return 0, nil
-	}
-	rate, err := configs.ParseByteSize(value)
-	if err != nil || rate < minThrottle {
-		return 0, usage(fmt.Sprintf("%s %s: write a size of at least 64KiB, such as 100MiB, or off", flag, value))
-	}
-	return rate.Int64(), nil
 }
 
 func newClusterBalance(a *app) *cobra.Command {

@@ -170,11 +170,6 @@ func (a *app) waitForMove(ctx context.Context, o *moveOptions) (view, error) {
 	}
 }
 
-const (
-	propagationTimeout = 2 * time.Second       // for a metadata change to reach all nodes
-	pollInterval       = 20 * time.Millisecond // while waiting for it
-)
-
 // awaitMoveStatus retries moveStatus briefly, because the responding node may not have applied the change yet.
 func awaitMoveStatus(ctx context.Context, c *client.Client, o *moveOptions) (*moveView, error) {
 	for deadline := time.Now().Add(propagationTimeout); ; {

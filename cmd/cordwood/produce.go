@@ -14,11 +14,8 @@ import (
 	"sync"
 	"time"
 
-	"github.com/HdrHistogram/hdrhistogram-go"
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
-
-	"cordwood/transport/client"
 )
 
 // produceOptions are the flags of produce.
@@ -299,44 +296,10 @@ func (o *produceOptions) record(n int64, id string, value []byte) *kgo.Record {
 	return r
 }
 
-// idHeader is the record header that holds a record's id.
-const idHeader = "id"
-
 // id returns the id of record n, empty without a tag.
 func (o *produceOptions) id(n int64) string {
 	if o.tag == "" {
 		return ""
 	}
 	return o.tag + "-" + strconv.FormatInt(n, 10)
-}
-
-// pacer spreads records evenly over time; behind its schedule it does not wait.
-type pacer struct {
-	start time.Time
-	every float64 // nanoseconds; 0: no limit
-}
-
-func newPacer(perSecond float64) *pacer {
-	p := &pacer{start: time.Now()}
-	if perSecond > 0 {
-		p.every = float64(time.Second) / perSecond
-	}
-	return p
-}
-
-// due returns when record n should be sent.
-func (p *pacer) due(n int64) time.Time { return p.start.Add(time.Duration(float64(n) * p.every)) }
-
-func (p *pacer) wait(ctx context.Context, n int64) error {
-	if p.every > 0 {
-		if d := time.Until(p.due(n)); d > 0 {
-			client.Pause(ctx, d)
-		}
-	}
-	return ctx.Err()
-}
-
-// histogram bounds: acknowledgements of 1 µs to 10 min, three digits.
-func newHistogram() *hdrhistogram.Histogram {
-	return hdrhistogram.New(1, (10 * time.Minute).Microseconds(), 3)
 }

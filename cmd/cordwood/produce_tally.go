@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"os"
 	"strconv"
-	"strings"
 	"sync"
 	"time"
 
@@ -93,18 +92,6 @@ func (t *tally) done(r *kgo.Record, err error) {
 
 var errNoResponse = errors.New("no node responds")
 
-// deliveryTimeoutError reports that no record was acknowledged within --delivery-timeout.
-type deliveryTimeoutError struct {
-	within time.Duration
-	err    error // of the first record that failed
-}
-
-func (e *deliveryTimeoutError) Error() string {
-	return fmt.Sprintf("no record was acknowledged for %s (--delivery-timeout): %v", e.within, e.err)
-}
-
-func (e *deliveryTimeoutError) Unwrap() error { return e.err }
-
 // counts returns sent, acknowledged and failed records so far.
 func (t *tally) counts() (sent, ok, failed int64) {
 	t.mu.Lock()
@@ -165,21 +152,6 @@ func (a *ackedFile) close() error {
 		return nil
 	}
 	return a.f.Close()
-}
-
-// recordID is the id of a record: its header "id", else the first bytes of its value up to a space.
-func recordID(r *kgo.Record) string {
-	for _, h := range r.Headers {
-		if h.Key == idHeader {
-			return string(h.Value)
-		}
-	}
-	value := r.Value
-	if len(value) > 2*64 {
-		value = value[:2*64] // longer than any id
-	}
-	id, _, _ := strings.Cut(string(value), " ")
-	return id
 }
 
 // progressLine shows how far produce is, until stop.

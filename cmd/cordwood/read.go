@@ -218,3 +218,13 @@ func backlog(
 		}
 	}
 }
+
+// readReplicaLease is how long a reader stays with a follower before it asks the leader again. franz-go does not leave one that is down.
+const readReplicaLease = 10 * time.Second
+
+func isolationLevel(committed bool) kgo.Opt {
+	if committed {
+		return kgo.FetchIsolationLevel(kgo.ReadCommitted())
+	}
+	return kgo.FetchIsolationLevel(kgo.ReadUncommitted())
+}

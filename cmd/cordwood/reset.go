@@ -1,14 +1,10 @@
 package main
 
 import (
-	"bufio"
 	"context"
 	"errors"
 	"fmt"
-	"io"
-	"io/fs"
 	"path/filepath"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -76,35 +72,4 @@ func (a *app) reset(ctx context.Context, dir string, yes bool) error {
 	}
 	fmt.Fprintf(a.out, "deleted %s in %s\n", about, dir)
 	return nil
-}
-
-const (
-	propertiesFile = "meta.properties"
-	propertiesMax  = 64 << 10
-)
-
-// describeData names the node whose data a directory holds. Any other directory is an error.
-func describeData(disk vfs.FS, dir string) (string, error) {
-	f, err := disk.Open(filepath.Join(dir, propertiesFile))
-	if errors.Is(err, fs.ErrNotExist) {
-		if _, err := disk.Stat(dir); err != nil {
-			return "", &failure{code: exitNotFound, err: err}
-		}
-		return "", newFailure(exitRefused, "%s is not a node's data directory: it has no %s", dir, propertiesFile)
-	}
-	if err != nil {
-		return "", err
-	}
-	defer f.Close()
-	properties := map[string]string{}
-	for sc := bufio.NewScanner(io.NewSectionReader(f, 0, propertiesMax)); sc.Scan(); {
-		if k, v, ok := strings.Cut(sc.Text(), "="); ok {
-			properties[k] = v
-		}
-	}
-	about := "the data of node " + dash(properties["node.id"])
-	if id := properties["cluster.id"]; id != "" {
-		about += " of cluster " + id
-	}
-	return about, nil
 }

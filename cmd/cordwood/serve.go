@@ -3,7 +3,6 @@ package main
 import (
 	"context"
 	"errors"
-	"fmt"
 	"io"
 	"log/slog"
 	"os"
@@ -14,9 +13,6 @@ import (
 	"cordwood/cluster/broker"
 	"cordwood/configs"
 )
-
-// errParentExited ends a node or a command whose parent has died.
-var errParentExited = errors.New("the parent process has exited")
 
 func newServeCommand(a *app) *cobra.Command {
 	var source configSource
@@ -53,17 +49,6 @@ SIGHUP reloads certificates, secrets and log.level. Other settings need a restar
 	}
 	source.register(cmd)
 	return cmd
-}
-
-// exitWithParent ends the process at once when the other end of the pipe is closed. The kernel closes it however the parent dies.
-func exitWithParent(fd int) {
-	f := os.NewFile(uintptr(fd), "leash")
-	if f == nil {
-		return
-	}
-	_, _ = io.Copy(io.Discard, f)
-	fmt.Fprintln(os.Stderr, errParentExited)
-	os.Exit(exitOther)
 }
 
 // serve runs a node until ctx ends.

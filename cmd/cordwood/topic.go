@@ -89,19 +89,6 @@ func doneOf(c client.TopicResult, status string) topicDone {
 	return d
 }
 
-// result combines the failures among total items into one error: partial success, or the first error if all failed.
-func (a *app) result(v view, noun string, total int, failed []error) (view, error) {
-	switch {
-	case len(failed) == 0:
-		return v, nil
-	case total == 1 && a.output != "json" && a.output != "yaml":
-		return nil, failed[0]
-	case len(failed) == total:
-		return v, failed[0]
-	}
-	return v, newFailure(exitPartial, "%d of %s failed: %w", len(failed), count(total, noun), errors.Join(failed...))
-}
-
 func newTopicCommand(a *app) *cobra.Command {
 	return group("topic", "Create, inspect, change and delete topics", []string{"topics"},
 		newTopicCreate(a), newTopicList(a), newTopicDescribe(a), newTopicSafety(a), newTopicLatency(a), newTopicUsers(a),
@@ -175,19 +162,6 @@ func (a *app) hintMemory(created []client.TopicResult) {
 			a.note("hint:  %s has one replica, in memory: a power loss can take acknowledged records; --durability disk prevents that", t.Name)
 		}
 	}
-}
-
-// keyValues reads key=value arguments.
-func keyValues(flag string, args []string) ([]client.Setting, error) {
-	var out []client.Setting
-	for _, s := range args {
-		k, v, ok := strings.Cut(s, "=")
-		if !ok || k == "" {
-			return nil, usage(fmt.Sprintf("%s %s: write key=value", flag, s))
-		}
-		out = append(out, client.Setting{Name: k, Value: v})
-	}
-	return out, nil
 }
 
 func newTopicAlter(a *app) *cobra.Command {

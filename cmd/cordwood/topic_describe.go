@@ -6,7 +6,6 @@ import (
 	"io"
 	"maps"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -93,14 +92,6 @@ func (v *topicsView) names() []string {
 		out = append(out, t.Name)
 	}
 	return out
-}
-
-// intOrDash writes an offset or a count; below 0 it is unknown.
-func intOrDash(n int64) string {
-	if n < 0 {
-		return "-"
-	}
-	return strconv.FormatInt(n, 10)
 }
 
 // commitText is rule and durability for a table.

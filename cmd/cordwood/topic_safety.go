@@ -5,9 +5,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"slices"
-	"strconv"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -72,33 +69,4 @@ func newTopicSafety(a *app) *cobra.Command {
 		}}
 	cmd.Flags().StringVar(&down, "if-down", "", "Nodes to assume dead, such as 1,2")
 	return a.shaped(cmd, &safetiesView{})
-}
-
-// partitionArg reads TOPIC/PARTITION. Where a topic alone will do, it then returns client.AllPartitions.
-func partitionArg(s string, topicAlone bool) (topic string, partition int32, err error) {
-	topic, number, found := strings.Cut(s, "/")
-	if !found && topicAlone && topic != "" {
-		return topic, client.AllPartitions, nil
-	}
-	n, err := strconv.ParseInt(number, 10, 32)
-	if err != nil || n < 0 || topic == "" {
-		return "", 0, usage(fmt.Sprintf("%q is not a partition: write TOPIC/NUMBER, such as orders/0", s))
-	}
-	return topic, int32(n), nil
-}
-
-// nodeList reads node ids with commas between, in order and once each; empty for an empty text.
-func nodeList(flag, s string) ([]int32, error) {
-	var out []int32
-	if s == "" {
-		return out, nil
-	}
-	for _, word := range strings.Split(s, ",") {
-		id, err := nodeID(strings.TrimSpace(word))
-		if err != nil || slices.Contains(out, id) {
-			return nil, usage(fmt.Sprintf("%s %s: write node ids with commas between, each once, such as 1,2", flag, s))
-		}
-		out = append(out, id)
-	}
-	return out, nil
 }

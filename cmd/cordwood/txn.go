@@ -79,15 +79,6 @@ func (v *txnDescribeView) table(w io.Writer, _ bool) {
 	writeBlockers(w, v.Blockers, time.Now())
 }
 
-func writeBlockers(w io.Writer, blockers []client.Blocker, now time.Time) {
-	if len(blockers) > 0 {
-		fmt.Fprintln(w)
-	}
-	for i := range blockers {
-		fmt.Fprintln(w, blockers[i].Summary(now))
-	}
-}
-
 func newTxnDescribe(a *app) *cobra.Command {
 	return a.shaped(&cobra.Command{Use: "describe ID...", Aliases: []string{"info"},
 		Short:             "Show transactions and the last stable offsets that they hold",

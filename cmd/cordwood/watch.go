@@ -122,13 +122,6 @@ func (w *watcher) next(s *snapshot) []event {
 	return out
 }
 
-func nodeName(id int32) string {
-	if id < 0 {
-		return "none"
-	}
-	return strconv.Itoa(int(id))
-}
-
 // keysOf lists the keys of both maps in order.
 func keysOf[K int32 | string, V any](a, b map[K]V) []K {
 	var out []K
