@@ -2,6 +2,14 @@ module cordwood
 
 go 1.26.0
 
+// raft and memberlist require go-metrics v0.7.0. That version dropped the package go-metrics/compat, which raft-boltdb/v2 v2.3.1
+// imports, so without this replace the build fails. v0.6.1 has compat, and the same code otherwise.
+//
+// The build tag hashicorpmetrics makes compat call hashicorp/go-metrics, as raft and memberlist do. Without the tag it calls
+// armon/go-metrics: the build works, but links a second copy of the library, which THIRD_PARTY does not list. The tag changes no metric.
+// Cordwood installs no sink in either library, so both discard what they are given.
+//
+// The replace (here and in integration/clients/go.mod) and the tag can go once raft-boltdb stops importing compat.
 replace github.com/hashicorp/go-metrics => github.com/hashicorp/go-metrics v0.6.1
 
 require (
