@@ -25,20 +25,37 @@ func requireKept(t *testing.T, name string, current []string, normalize func(str
 	t.Helper()
 	require.NotEmpty(t, current)
 	if *record != "" {
-		dir := filepath.Join("testdata", *record)
-		require.NoError(t, os.MkdirAll(dir, 0o755))
-		lines := slices.Compact(slices.Sorted(slices.Values(current)))
-		require.NoError(t, os.WriteFile(filepath.Join(dir, name+".txt"), []byte(strings.Join(lines, "\n")+"\n"), 0o644))
+		writeRecord(t, name, current)
 		return
 	}
-	files, err := filepath.Glob(filepath.Join("testdata", "*", name+".txt"))
-	require.NoError(t, err)
-	require.NotEmpty(t, files)
-	for _, file := range files {
-		for _, line := range missing(strings.Split(strings.TrimSpace(read(t, file)), "\n"), current, normalize) {
+	for file, released := range records(t, name) {
+		for _, line := range missing(released, current, normalize) {
 			t.Errorf("%s: removed or changed: %s", file, line)
 		}
 	}
+}
+
+// writeRecord writes name.txt of the release that -record names.
+func writeRecord(t *testing.T, name string, lines []string) {
+	t.Helper()
+	require.NotEmpty(t, lines)
+	dir := filepath.Join("testdata", *record)
+	require.NoError(t, os.MkdirAll(dir, 0o755))
+	lines = slices.Compact(slices.Sorted(slices.Values(lines)))
+	require.NoError(t, os.WriteFile(filepath.Join(dir, name+".txt"), []byte(strings.Join(lines, "\n")+"\n"), 0o644))
+}
+
+// records returns the lines of each release's name.txt, by the path of the file.
+func records(t *testing.T, name string) map[string][]string {
+	t.Helper()
+	files, err := filepath.Glob(filepath.Join("testdata", "*", name+".txt"))
+	require.NoError(t, err)
+	require.NotEmpty(t, files)
+	lines := map[string][]string{}
+	for _, file := range files {
+		lines[file] = strings.Split(strings.TrimSpace(read(t, file)), "\n")
+	}
+	return lines
 }
 
 func missing(released, current []string, normalize func(string) string) []string {
