@@ -8,7 +8,6 @@ import (
 	"context"
 	"encoding/json"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -17,15 +16,13 @@ import (
 	"testing"
 	"time"
 
-	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/load"
 )
-
-var binaryPath = flag.String("binary", "../../bin/cordwood", "the binary under test")
 
 const maxWait = 90 * time.Second
 
@@ -48,7 +45,7 @@ func limited(t *testing.T) context.Context {
 
 // launch starts an instance on free ports, and does not wait for it.
 func launch(t *testing.T, tmp string, args ...string) *instance {
-	d := &instance{tmp: tmp, cmd: exec.Command(*binaryPath, append([]string{"dev", "--port", "0", "-o", "json"}, args...)...)}
+	d := &instance{tmp: tmp, cmd: exec.Command(e2e.Binary(t), append([]string{"dev", "--port", "0", "-o", "json"}, args...)...)}
 	d.cmd.Env, d.cmd.Stderr, d.cmd.WaitDelay = append(os.Environ(), "TMPDIR="+tmp), &d.stderr, time.Second
 	out, err := d.cmd.StdoutPipe()
 	require.NoError(t, err)
@@ -88,19 +85,19 @@ func (d *instance) wait() int {
 }
 
 func requireNothingLeft(t *testing.T, tmp string) {
-	require.Eventually(t, func() bool {
+	e2e.Await(t, maxWait, "nothing is left in "+tmp, func() error {
 		pids, err := load.ProcessesNaming(tmp)
 		files, unreadable := os.ReadDir(tmp)
-		return err == nil && unreadable == nil && len(pids) == 0 && len(files) == 0
-	}, maxWait, 20*time.Millisecond, "processes or files are left in %s", tmp)
+		return errors.Join(err, unreadable, e2e.Check(len(pids) == 0 && len(files) == 0, pids, files))
+	})
 }
 
 // cli runs a command against the instance, and returns its output and exit code.
 func (d *instance) cli(t *testing.T, args ...string) (string, int) {
-	cmd := exec.CommandContext(limited(t), *binaryPath, args...)
-	cmd.Env = append(os.Environ(), "CORDWOOD_DEV_URL="+d.URL, "CORDWOOD_DEV_TOKEN="+d.Token, "CORDWOOD_BROKERS="+strings.Join(d.Brokers, ","))
-	out, _ := cmd.CombinedOutput()
-	return string(out), cmd.ProcessState.ExitCode()
+	e := e2e.At(t)
+	e.Env = []string{"CORDWOOD_DEV_URL=" + d.URL, "CORDWOOD_DEV_TOKEN=" + d.Token, "CORDWOOD_BROKERS=" + strings.Join(d.Brokers, ",")}
+	result := e.CLI(args...)
+	return result.Output(), result.Code
 }
 
 // fault runs a subcommand of `cordwood fault` that returns one fault.
@@ -124,14 +121,11 @@ func (d *instance) fired(t *testing.T, f Fault) int {
 }
 
 func (d *instance) client(t *testing.T, topic string, opts ...kgo.Opt) *kgo.Client {
-	c, err := kgo.NewClient(append([]kgo.Opt{
-		kgo.SeedBrokers(d.Brokers...), kgo.DefaultProduceTopic(topic), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1),
+	return e2e.At(t, d.Brokers...).Client(append([]kgo.Opt{
+		kgo.DefaultProduceTopic(topic), kgo.AllowAutoTopicCreation(), kgo.UnknownTopicRetries(-1),
 		kgo.MetadataMinAge(50 * time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }),
 		kgo.HeartbeatInterval(50 * time.Millisecond), kgo.FetchMaxWait(100 * time.Millisecond), kgo.ProducerLinger(0),
 	}, opts...)...)
-	require.NoError(t, err)
-	t.Cleanup(c.Close)
-	return c
 }
 
 func send(t *testing.T, c *kgo.Client, value string) (*kgo.Record, error) {
@@ -150,11 +144,10 @@ func mustSend(t *testing.T, c *kgo.Client, value string) *kgo.Record {
 func requireLog(t *testing.T, c *kgo.Client, topic string, want []string) {
 	t.Helper()
 	require.Equal(t, want, poll(t, c, len(want)))
-	require.EventuallyWithT(t, func(ct *assert.CollectT) {
+	e2e.Await(t, maxWait, "the end offset", func() error {
 		ends, err := kadm.NewClient(c).ListEndOffsets(limited(t), topic)
-		require.NoError(ct, errors.Join(err, ends.Error()))
-		require.EqualValues(ct, len(want), ends[topic][0].Offset)
-	}, maxWait, 50*time.Millisecond, "the end offset")
+		return errors.Join(err, ends.Error(), e2e.Check(ends[topic][0].Offset == int64(len(want)), ends))
+	})
 }
 
 // poll returns at least n values.

@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/load"
 )
 
@@ -54,7 +55,7 @@ func TestDevRunsACommand(t *testing.T) {
 	t.Parallel()
 	script := `echo hello | "$0" produce t -q >/dev/null && "$0" consume t --count 1 -q && "$0" fault list -o name &&
 		test "$KAFKA_BOOTSTRAP_SERVERS" = "$CORDWOOD_BROKERS" && exit 42`
-	d := startInstance(t, "--topic", "t", "--", "sh", "-c", script, *binaryPath)
+	d := startInstance(t, "--topic", "t", "--", "sh", "-c", script, e2e.Binary(t))
 	out, err := io.ReadAll(d.out)
 	require.NoError(t, err)
 	require.Equal(t, 42, d.wait())
@@ -84,7 +85,8 @@ func TestDevLeavesNothingAfterASignal(t *testing.T) {
 // The command sends SIGHUP to dev and to itself.
 func TestDevIgnoresAHangupUnderNohup(t *testing.T) {
 	t.Parallel()
-	cmd := exec.CommandContext(limited(t), "nohup", *binaryPath, "dev", "--", "sh", "-c", `kill -HUP $PPID $$ && "$0" fault list`, *binaryPath)
+	cmd := exec.CommandContext(limited(t), "nohup", e2e.Binary(t), "dev", "--", "sh", "-c", `kill -HUP $PPID $$ && "$0" fault list`,
+		e2e.Binary(t))
 	cmd.Env = append(os.Environ(), "TMPDIR="+t.TempDir())
 	out, err := cmd.CombinedOutput()
 	require.NoError(t, err, string(out))

@@ -15,19 +15,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
+	"cordwood/transport/client"
 )
 
 // TestCommitRuleIsTheSameWhicheverToolSetsIt creates one topic with the quorum rule and alters another one to it as Kafka's
 // tools do. Settings, partitions and the sentence of topic describe must be the same.
 func TestCommitRuleIsTheSameWhicheverToolSetsIt(t *testing.T) {
-	c := start(t, 3, harness.Options{})
-	cordwood(t, c, []int{0}, "topic", "create", "o", "-p", "3", "-r", "3", "--acks", "quorum")
-	known(t, c, "o")
-	topic(t, c, "k", 3)
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...))
-	require.NoError(t, err)
-	defer client.Close()
-	admin := kadm.NewClient(client)
+	c := e2e.Start(t, 3, harness.Options{})
+	c.CLI("topic", "create", "o", "-p", "3", "-r", "3", "--acks", "quorum").RequireExit(0)
+	c.AwaitTopic("o")
+	c.CreateTopic("k", 3)
+	admin := kadm.NewClient(c.Client())
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	set := func(name, value string) kadm.AlterConfig {
@@ -41,10 +40,10 @@ func TestCommitRuleIsTheSameWhicheverToolSetsIt(t *testing.T) {
 
 	var records []string
 	for _, name := range []string{"o", "k"} {
-		for _, v := range waitPartitions(t, c.Nodes[0], name, 30*time.Second, "the quorum rule in force",
-			func(v partitionView) bool { return v.settled() && v.Info.Rule == "quorum" }) {
+		for _, v := range e2e.AwaitPartitions(t, c.Nodes[0], name, 30*time.Second, "the quorum rule in force",
+			func(v client.Partition) bool { return e2e.Settled(v) && v.Info.Rule == "quorum" }) {
 			records = append(records, fmt.Sprintf("%d: %s %s %s %d %d", v.Number, v.Info.Rule, v.Info.Durability, v.Info.Recovery, v.Info.MinISR,
-				len(v.replicas)))
+				len(v.Replicas)))
 		}
 	}
 	require.Equal(t, records[:3], records[3:])
@@ -63,8 +62,8 @@ func TestCommitRuleIsTheSameWhicheverToolSetsIt(t *testing.T) {
 	require.Equal(t, values["o"], values["k"])
 
 	for _, name := range []string{"o", "k"} {
-		inSync(t, c, name)
-		lines := strings.Split(strings.TrimSpace(cordwood(t, c, []int{0}, "topic", "describe", name)), "\n")
+		c.AwaitInSync(name)
+		lines := strings.Split(strings.TrimSpace(c.CLI("topic", "describe", name).RequireExit(0).Stdout), "\n")
 		require.Equal(t, []string{
 			"acknowledged when  2 of 3 replicas have it in memory",
 			"survives           kill -9 of every process and the loss of any 1 of 3 nodes",
@@ -77,27 +76,23 @@ func TestCommitRuleIsTheSameWhicheverToolSetsIt(t *testing.T) {
 // TestMinAcksRaisesWeakerAcks pauses both followers of a topic with min.acks=all. A producer with acks=1 must wait
 // until one follower is back, and its batches must be counted as raised.
 func TestMinAcksRaisesWeakerAcks(t *testing.T) {
-	c := start(t, 3, harness.Options{})
-	cordwood(t, c, []int{0}, "topic", "create", "o", "-p", "1", "-r", "3", "--acks", "quorum")
-	known(t, c, "o")
-	inSync(t, c, "o")
-	d := describe(t, c, "o")[0]
-	leader := c.Node(d.Leader)
+	c := e2e.Start(t, 3, harness.Options{})
+	c.CLI("topic", "create", "o", "-p", "1", "-r", "3", "--acks", "quorum").RequireExit(0)
+	c.AwaitTopic("o")
+	c.AwaitInSync("o")
+	leader := c.Leader("o", 0)
 	followers := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *harness.Node) bool { return n == leader })
 	end := func() float64 {
-		return metricOf(t, leader, `cordwood_partition_log_end_offset{partition="0",topic="o"}`)
+		return e2e.Metric(t, leader, `cordwood_partition_log_end_offset{partition="0",topic="o"}`)
 	}
 	raised := `cordwood_produce_acks_raised_total{topic="o"}`
 
-	client, err := kgo.NewClient(kgo.SeedBrokers(leader.External), kgo.DefaultProduceTopic("o"), kgo.RequiredAcks(kgo.LeaderAck()),
-		kgo.DisableIdempotentWrite(),
-		kgo.ProducerLinger(0), kgo.ProduceRequestTimeout(30*time.Second))
-	require.NoError(t, err)
-	defer client.Close()
+	client := e2e.At(t, leader.External).Client(kgo.DefaultProduceTopic("o"), kgo.RequiredAcks(kgo.LeaderAck()),
+		kgo.DisableIdempotentWrite(), kgo.ProducerLinger(0), kgo.ProduceRequestTimeout(30*time.Second))
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	require.NoError(t, client.ProduceSync(ctx, kgo.StringRecord("warm")).FirstErr())
-	before, counted := end(), metricOf(t, leader, raised)
+	before, counted := end(), e2e.Metric(t, leader, raised)
 	require.Equal(t, 1.0, counted)
 
 	for _, n := range followers {
@@ -105,16 +100,12 @@ func TestMinAcksRaisesWeakerAcks(t *testing.T) {
 	}
 	acked := make(chan error, 1)
 	client.Produce(ctx, kgo.StringRecord("waits"), func(_ *kgo.Record, err error) { acked <- err })
-	eventually(t, 10*time.Second, "the leader has the record", func() bool { return end() == before+1 })
-	alone := time.Now()
-	eventually(t, 5*time.Second, "a second with the leader alone", func() bool {
-		select {
-		case err := <-acked:
-			require.FailNow(t, "acknowledged by the leader alone", "%v", err)
-		default:
-		}
-		return time.Since(alone) > time.Second
+	e2e.Await(t, 10*time.Second, "the leader has the record", func() error {
+		offset := end()
+		return e2e.Check(offset == before+1, offset)
 	})
+	alone := time.Now()
+	e2e.During(t, time.Second, func() { require.Empty(t, acked, "acknowledged by the leader alone") })
 	require.NoError(t, followers[0].Resume())
 	select {
 	case err := <-acked:
@@ -122,9 +113,9 @@ func TestMinAcksRaisesWeakerAcks(t *testing.T) {
 	case <-time.After(20 * time.Second):
 		require.FailNow(t, "not acknowledged with two of three replicas")
 	}
-	fmt.Printf("acks=1 was answered %s after the followers stood still, with one of them back\n", time.Since(alone).Round(time.Millisecond))
-	require.Equal(t, 2.0, metricOf(t, leader, raised))
+	t.Logf("acks=1 was answered %s after the followers stood still, with one of them back", time.Since(alone).Round(time.Millisecond))
+	require.Equal(t, 2.0, e2e.Metric(t, leader, raised))
 	require.NoError(t, followers[1].Resume())
-	inSync(t, c, "o")
-	require.Contains(t, cordwood(t, c, []int{0}, "topic", "describe", "o"), "min.acks=all, since the current leaders started: 2\n")
+	c.AwaitInSync("o")
+	require.Contains(t, c.CLI("topic", "describe", "o").RequireExit(0).Stdout, "min.acks=all, since the current leaders started: 2\n")
 }

@@ -14,16 +14,18 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/monitoring"
 	"cordwood/logstore/vfs"
+	"cordwood/transport/client"
 )
 
 // awaitValue waits until a query returns one sample with this value.
 func (r *alertRun) awaitValue(expr, want string) {
 	r.t.Helper()
-	eventually(r.t, alertWait, expr+" is "+want, func() bool {
+	e2e.Await(r.t, alertWait, expr+" is "+want, func() error {
 		samples := r.prometheus.Query(expr)
-		return len(samples) == 1 && samples[0].Point[1] == want
+		return e2e.Check(len(samples) == 1 && samples[0].Point[1] == want, samples)
 	})
 }
 
@@ -31,8 +33,8 @@ func (r *alertRun) awaitValue(expr, want string) {
 // them, and from the other only in its cluster label.
 func (r *alertRun) twoClusters() {
 	t := r.t
-	r.c = start(t, 3, harness.Options{})
-	staging, remote := start(t, 1, harness.Options{}), start(t, 1, harness.Options{})
+	r.c = e2e.Start(t, 3, harness.Options{})
+	staging, remote := e2e.Start(t, 1, harness.Options{}), e2e.Start(t, 1, harness.Options{})
 	labels := func(namespace, cluster string) map[string]string {
 		return map[string]string{"job": mainJob, "namespace": namespace, "cluster": cluster}
 	}
@@ -50,7 +52,7 @@ func (r *alertRun) twoClusters() {
 		r.awaitValue(selectMain.Replace(queries[i].Expr), want)
 	}
 
-	controller := r.c.Node(info(t, r.c).Controller)
+	controller := r.c.Node(r.c.Info().Controller)
 	r.prometheus.SetTargets("main", labels("prod", "east"), controller)
 	r.fires("NodeNotScraped", "namespace", "prod", "cluster", "east")
 	r.prometheus.SetTargets("main", labels("prod", "east"), r.c.Nodes...)
@@ -72,10 +74,10 @@ func (r *alertRun) twoClusters() {
 // leftTopic has groups of both protocols that are behind in the topic that they subscribe to, and have offsets in another.
 func (r *alertRun) leftTopic() {
 	t := r.t
-	r.c = start(t, 3, harness.Options{Settings: "groups: { offsets_retention: 12h }"})
-	r.prometheus.Scrape(mainJob, r.c)
+	r.c = e2e.Start(t, 3, harness.Options{Settings: "groups: { offsets_retention: 12h }"})
+	r.prometheus.Scrape(mainJob, r.c.Cluster)
 	for _, name := range []string{"current", "former", "empty"} {
-		topic(t, r.c, name, 1)
+		r.c.CreateTopic(name, 1)
 	}
 	old := time.Now().Add(-time.Hour)
 	require.NoError(t, r.newClient().ProduceSync(t.Context(),
@@ -103,9 +105,9 @@ func (r *alertRun) leftTopic() {
 // stalledOperations kills the node that a balance, and then a decommission, copies to.
 func (r *alertRun) stalledOperations() {
 	t := r.t
-	r.c = start(t, 4, harness.Options{})
-	r.prometheus.Scrape(mainJob, r.c)
-	assigned(t, r.c, "orders", [][]int{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}, {1, 3, 2}})
+	r.c = e2e.Start(t, 4, harness.Options{})
+	r.prometheus.Scrape(mainJob, r.c.Cluster)
+	r.c.CreateTopicOn("orders", [][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}, {1, 3, 2}})
 	client := r.newClient(kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	for i := range int32(40) {
 		record := &kgo.Record{Topic: "orders", Partition: i % 4, Value: make([]byte, 500<<10)}
@@ -113,7 +115,7 @@ func (r *alertRun) stalledOperations() {
 	}
 	target := r.c.Node(4)
 	stall := func(kind string, command ...string) {
-		cordwood(t, r.c, []int{0}, append(command, "--detach", "--throttle", "64KiB")...)
+		r.c.CLI(append(command, "--detach", "--throttle", "64KiB")...).RequireExit(0)
 		r.awaitValue(fmt.Sprintf(`count(cordwood_operation_remaining_bytes{kind=%q} > 0)`, kind), "1")
 		require.Empty(t, r.active("OperationStalled", "kind"), "it is slow, but it advances")
 		require.NoError(t, target.Kill())
@@ -123,10 +125,10 @@ func (r *alertRun) stalledOperations() {
 	}
 
 	stall("balance", "cluster", "balance")
-	cordwood(t, r.c, []int{0}, "cluster", "balance", "--cancel")
+	r.c.CLI("cluster", "balance", "--cancel").RequireExit(0)
 	r.clears()
 	stall("decommission", "node", "decommission", "3", "--yes")
-	cordwood(t, r.c, []int{0}, "node", "decommission", "3", "--set-throttle", "off")
+	r.c.CLI("node", "decommission", "3", "--set-throttle", "off").RequireExit(0)
 	r.awaitValue(`sum(cordwood_operation_running)`, "0")
 	r.clears("NodeDown")
 }
@@ -134,14 +136,14 @@ func (r *alertRun) stalledOperations() {
 // partialFailures slows a follower's disk, cuts one link, and silences both followers of a leader.
 func (r *alertRun) partialFailures() {
 	t := r.t
-	r.c = start(t, 3, harness.Options{Edges: &harness.EdgeOptions{}})
-	r.prometheus.Scrape(mainJob, r.c)
-	controller := r.c.Node(info(t, r.c).Controller)
+	r.c = e2e.Start(t, 3, harness.Options{Edges: &harness.EdgeOptions{}})
+	r.prometheus.Scrape(mainJob, r.c.Cluster)
+	controller := r.c.Node(r.c.Info().Controller)
 	others := slices.DeleteFunc(slices.Clone(r.c.Nodes), func(n *harness.Node) bool { return n == controller })
 	a, b := others[0], others[1]
-	replicas := [][]int{{controller.ID, a.ID, b.ID}}
-	assigned(t, r.c, "all", replicas, "commit.rule=isr")
-	assigned(t, r.c, "majority", replicas, "commit.rule=quorum")
+	replicas := [][]int32{ids([]*harness.Node{controller, a, b})}
+	r.c.CreateTopicOn("all", replicas, "commit.rule=isr")
+	r.c.CreateTopicOn("majority", replicas, "commit.rule=quorum")
 
 	stopWriting := r.keepWriting("all")
 	require.NoError(t, a.SetRules(vfs.Rule{Op: vfs.OpWrite, Path: "all-0/*.log", Delay: vfs.Duration(800 * time.Millisecond)}))
@@ -156,8 +158,8 @@ func (r *alertRun) partialFailures() {
 	r.c.Edges.Heal()
 	r.clears()
 
-	waitPartitions(t, controller, "majority", time.Minute, "the first replica leads", func(v partitionView) bool {
-		return v.leader == controller.ID
+	e2e.AwaitPartitions(t, controller, "majority", time.Minute, "the first replica leads", func(v client.Partition) bool {
+		return int(v.Leader) == controller.ID
 	})
 	require.NoError(t, errors.Join(a.Pause(), b.Pause()))
 	r.fires("WritesRejected", "instance", controller.HTTP)
@@ -167,8 +169,8 @@ func (r *alertRun) partialFailures() {
 
 // wrongClock sets one voter's clock an hour ahead.
 func (r *alertRun) wrongClock() {
-	r.c = start(r.t, 3, harness.Options{})
-	r.prometheus.Scrape(mainJob, r.c)
+	r.c = e2e.Start(r.t, 3, harness.Options{})
+	r.prometheus.Scrape(mainJob, r.c.Cluster)
 	r.awaitValue("count(cordwood_clock_waiting == 0)", "3")
 	n := r.c.Node(3)
 	require.NoError(r.t, n.SetClock(time.Hour))
@@ -184,7 +186,7 @@ func (r *alertRun) wrongClock() {
 func (r *alertRun) limits() {
 	const limit = "limits.producer_states_max"
 	t := r.t
-	r.c = prepare(t, 3, harness.Options{})
+	r.c = e2e.Prepare(t, 3, harness.Options{})
 	n1, n2 := r.c.Node(1), r.c.Node(2)
 	free, _, err := vfs.OS{}.Usage(n2.Dir)
 	require.NoError(t, err)
@@ -192,25 +194,24 @@ func (r *alertRun) limits() {
 	require.NoError(t, err)
 	config = fmt.Appendf(config, "\nstorage: { disk_stop: %dMiB }\n", free*2/3>>20)
 	require.NoError(t, os.WriteFile(n2.ConfigFile(), config, 0o644))
-	require.NoError(t, r.c.Start())
-	require.NoError(t, r.c.WaitReady(t.Context(), 30*time.Second))
-	r.prometheus.Scrape(mainJob, r.c)
-	assigned(t, r.c, "orders", [][]int{{1}})
+	r.c.StartAll(30 * time.Second)
+	r.prometheus.Scrape(mainJob, r.c.Cluster)
+	r.c.CreateTopicOn("orders", [][]int32{{1}})
 
 	addProducer := func() {
 		require.NoError(t, r.newClient().ProduceSync(t.Context(), &kgo.Record{Topic: "orders", Value: []byte("v")}).FirstErr())
 	}
-	cordwood(t, r.c, []int{0}, "cluster", "config", limit+"=5")
+	r.c.CLI("cluster", "config", limit+"=5").RequireExit(0)
 	for range 4 {
 		addProducer()
 	}
 	r.fires("LimitNear", "instance", n1.HTTP, "limit", limit)
 	addProducer()
 	r.fires("LimitReached", "instance", n1.HTTP, "limit", limit)
-	cordwood(t, r.c, []int{0}, "cluster", "config", limit+"=100")
+	r.c.CLI("cluster", "config", limit+"=100").RequireExit(0)
 
-	cordwood(t, r.c, []int{0}, "partition", "move", "orders/0", "--to", "2")
+	r.c.CLI("partition", "move", "orders/0", "--to", "2").RequireExit(0)
 	r.fires("CopyPaused", "instance", n2.HTTP)
-	cordwood(t, r.c, []int{0}, "partition", "move", "orders/0", "--cancel")
+	r.c.CLI("partition", "move", "orders/0", "--cancel").RequireExit(0)
 	r.clears("DiskLow") // if the host's disk is nearly full
 }

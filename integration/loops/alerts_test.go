@@ -19,13 +19,15 @@ import (
 	"golang.org/x/sys/unix"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/monitoring"
 	"cordwood/logstore/vfs"
 	"cordwood/transport/certs"
 	"cordwood/transport/certs/certstest"
+	"cordwood/transport/client"
 )
 
-var prometheusBinary = flag.String("prometheus", "", "the Prometheus server for TestAlertsAndDashboards, which is skipped without one")
+var prometheusBinary = flag.String("prometheus", "prometheus", "the Prometheus server for TestAlertsAndDashboards")
 
 const (
 	mainJob   = "cordwood"
@@ -36,7 +38,7 @@ const (
 // alertRun is a cluster that a real Prometheus watches.
 type alertRun struct {
 	t          *testing.T
-	c          *harness.Cluster
+	c          *e2e.Cluster
 	prometheus *monitoring.Prometheus
 	kit        *certstest.Kit
 	client     *kgo.Client
@@ -60,9 +62,6 @@ var alertScenarios = []struct {
 
 // TestAlertsAndDashboards runs the shipped alert rules and dashboard queries in Prometheus.
 func TestAlertsAndDashboards(t *testing.T) {
-	if *prometheusBinary == "" {
-		t.Skip("needs -prometheus; run make monitoring-test")
-	}
 	alerts, fired, ran := monitoring.Alerts(t, "../.."), map[string]string{}, 0
 	for _, scenario := range alertScenarios {
 		t.Run(scenario.name, func(t *testing.T) {
@@ -74,8 +73,7 @@ func TestAlertsAndDashboards(t *testing.T) {
 		return // some have failed, or -run has excluded them
 	}
 
-	table := NewTable("alert", "summary")
-	defer table.Print(os.Stdout)
+	table := resultTable(t, "alert", "summary")
 	for _, a := range alerts {
 		name := strings.TrimPrefix(a.Name, "Cordwood")
 		require.Contains(t, fired, name, "no fault in this test fires it")
@@ -87,10 +85,10 @@ func TestAlertsAndDashboards(t *testing.T) {
 func (r *alertRun) oneCluster() {
 	r.startCluster()
 	r.fires("NoTargets")
-	r.prometheus.Scrape(mainJob, r.c)
+	r.prometheus.Scrape(mainJob, r.c.Cluster)
 
 	r.healthy()
-	cordwood(r.t, r.c, []int{0}, "group", "delete", "--yes", "billing") // it may have left records unread, which is an alert
+	r.c.CLI("group", "delete", "--yes", "billing").RequireExit(0) // it may have left records unread, which is an alert
 	r.mirrorFaults()
 	r.hostAndClientFaults()
 	r.nodeFailures()
@@ -100,8 +98,9 @@ func (r *alertRun) oneCluster() {
 // fires waits until an alert fires with the given label names and values.
 func (r *alertRun) fires(name string, labels ...string) {
 	r.t.Helper()
-	eventually(r.t, alertWait, fmt.Sprintf("%s fires with %v", name, labels), func() bool {
-		return slices.ContainsFunc(r.prometheus.Active(), func(a monitoring.ActiveAlert) bool {
+	e2e.Await(r.t, alertWait, fmt.Sprintf("%s fires with %v", name, labels), func() error {
+		active := r.prometheus.Active()
+		fires := slices.ContainsFunc(active, func(a monitoring.ActiveAlert) bool {
 			for pair := range slices.Chunk(append([]string{"alertname", "Cordwood" + name}, labels...), 2) {
 				if a.State != "firing" || a.Labels[pair[0]] != pair[1] {
 					return false
@@ -110,6 +109,7 @@ func (r *alertRun) fires(name string, labels ...string) {
 			r.fired[name] = a.Annotations["summary"]
 			return true
 		})
+		return e2e.Check(fires, active)
 	})
 	require.NotRegexp(r.t, `<|  |\.\.`, r.fired[name], "a template error or a missing label")
 	r.t.Logf("%s: %s", name, r.fired[name])
@@ -129,13 +129,11 @@ func (r *alertRun) active(name, label string) (values []string) {
 // clears waits until no alert of the main cluster is pending or firing, except those named.
 func (r *alertRun) clears(except ...string) {
 	r.t.Helper()
-	var left []monitoring.ActiveAlert
-	defer func() { require.Empty(r.t, left) }()
-	eventually(r.t, alertWait, "the alerts clear", func() bool {
-		left = slices.DeleteFunc(r.prometheus.Active(), func(a monitoring.ActiveAlert) bool {
+	e2e.Await(r.t, alertWait, "the alerts clear", func() error {
+		left := slices.DeleteFunc(r.prometheus.Active(), func(a monitoring.ActiveAlert) bool {
 			return a.Labels["job"] == secondJob || slices.Contains(except, strings.TrimPrefix(a.Labels["alertname"], "Cordwood"))
 		})
-		return len(left) == 0
+		return e2e.Check(len(left) == 0, left)
 	})
 }
 
@@ -144,15 +142,12 @@ func (r *alertRun) renewCertificate(validFor time.Duration) {
 }
 
 func (r *alertRun) newClient(opts ...kgo.Opt) *kgo.Client {
-	client, err := kgo.NewClient(append(opts, kgo.SeedBrokers(r.c.Bootstrap()...), kgo.ProducerBatchCompression(kgo.NoCompression()))...)
-	require.NoError(r.t, err)
-	r.t.Cleanup(client.Close)
-	return client
+	return r.c.Client(append(opts, kgo.ProducerBatchCompression(kgo.NoCompression()))...)
 }
 
 // keepWriting produces to a topic until the returned function is called.
 func (r *alertRun) keepWriting(topic string) (stop func()) {
-	w := write(r.t, r.c, topic, "a", 20)
+	w := r.c.StartWriter(topic, "a", 20)
 	return func() { _ = w.Stop(time.Millisecond) } // writes may have failed
 }
 
@@ -160,18 +155,18 @@ func (r *alertRun) startCluster() {
 	t := r.t
 	r.kit = certstest.New(t)
 	r.renewCertificate(365 * 24 * time.Hour)
-	r.c = start(t, 3, harness.Options{
+	r.c = e2e.Start(t, 3, harness.Options{
 		Settings:  "groups: { offsets_retention: 12h }\ntransactions: { timeout_max: 20s }\nstorage: { compaction_interval: 1s }",
 		Listeners: map[string]string{"secure": fmt.Sprintf("tls: { cert_file: %q, key_file: %q }", r.kit.Files.Cert, r.kit.Files.Key)},
 	})
 	r.client = r.newClient()
 	r.copier = startFakeCopier(t, r.c, "old")
-	topic(t, r.c, "orders", 6, "commit.durability=disk")
-	assigned(t, r.c, "single", [][]int{{3}})
-	assigned(t, r.c, "backlog", [][]int{{1, 2, 3}})
-	assigned(t, r.c, "ledger", [][]int{{1, 2, 3}})
-	assigned(t, r.c, "synced", [][]int{{2}}, "commit.durability=disk")
-	assigned(t, r.c, "keyed", [][]int{{2}}, "cleanup.policy=compact", "segment.bytes=1048576")
+	r.c.CreateTopic("orders", 6, "commit.durability=disk")
+	r.c.CreateTopicOn("single", [][]int32{{3}})
+	r.c.CreateTopicOn("backlog", [][]int32{{1, 2, 3}})
+	r.c.CreateTopicOn("ledger", [][]int32{{1, 2, 3}})
+	r.c.CreateTopicOn("synced", [][]int32{{2}}, "commit.durability=disk")
+	r.c.CreateTopicOn("keyed", [][]int32{{2}}, "cleanup.policy=compact", "segment.bytes=1048576")
 	require.NoError(t, r.client.ProduceSync(t.Context(), &kgo.Record{Topic: "single", Value: []byte("only copy")},
 		&kgo.Record{Topic: "backlog", Value: []byte("unread"), Timestamp: time.Now().Add(-time.Hour)}).FirstErr())
 }
@@ -186,12 +181,10 @@ func (r *alertRun) healthy() {
 
 	// Longer than the longest "for", so that an alert that is always pending would fire.
 	const watchFor = 35 * time.Minute / monitoring.Speedup
-	began := time.Now()
-	eventually(t, 2*watchFor, "the end of the healthy period", func() bool {
+	e2e.During(t, watchFor, func() {
 		for _, a := range r.prometheus.Active() {
 			require.NotEqual(t, "firing", a.State, "%v", a)
 		}
-		return time.Since(began) > watchFor
 	})
 
 	variables := strings.NewReplacer("$job", mainJob, "$namespace", "", "$cluster", "", "$topic", "orders", "$group", "billing",
@@ -206,7 +199,7 @@ func (r *alertRun) healthy() {
 
 // failRequest causes a client error, which must appear on the dashboard but raise no alert.
 func (r *alertRun) failRequest() {
-	request(r.t, r.c.Node(1), 9, &kmsg.ProduceRequest{Acks: 1, TimeoutMillis: 1000,
+	e2e.Request(r.t, r.c.Node(1), 9, &kmsg.ProduceRequest{Acks: 1, TimeoutMillis: 1000,
 		Topics: []kmsg.ProduceRequestTopic{{Topic: "unknown", Partitions: []kmsg.ProduceRequestTopicPartition{{}}}}})
 }
 
@@ -219,15 +212,15 @@ func (r *alertRun) mirrorFaults() {
 	r.copier.stop()
 	r.fires("MirrorSilent", "mirror", "old")
 	r.clears("MirrorSilent", "MirrorStopped", "MirrorStranded")
-	cordwood(r.t, r.c, []int{0}, "topic", "delete", "old-live", "old-done", "--yes")
-	cordwood(r.t, r.c, []int{0}, "mirror", "delete", "old")
+	r.c.CLI("topic", "delete", "old-live", "old-done", "--yes").RequireExit(0)
+	r.c.CLI("mirror", "delete", "old").RequireExit(0)
 	r.clears()
 }
 
 // hostAndClientFaults injects faults that leave every node in the cluster.
 func (r *alertRun) hostAndClientFaults() {
 	t, n1, n2, n3 := r.t, r.c.Node(1), r.c.Node(2), r.c.Node(3)
-	cordwood(t, r.c, []int{0}, "node", "drain", "1")
+	r.c.CLI("node", "drain", "1").RequireExit(0)
 	r.renewCertificate(24 * time.Hour)
 	require.NoError(t, n3.SetClock(time.Minute))
 	restoreDescriptors := r.exhaustDescriptors(n1)
@@ -258,9 +251,9 @@ func (r *alertRun) hostAndClientFaults() {
 	r.fires("LeaderSkew", "job", mainJob)
 
 	neverPolls.Close()
-	cordwood(t, r.c, []int{0}, "group", "delete", "--yes", "abandoned", "stalled")
-	cordwood(t, r.c, []int{0}, "topic", "delete", "keyed", "--yes")
-	cordwood(t, r.c, []int{0}, "node", "drain", "1", "--cancel")
+	r.c.CLI("group", "delete", "--yes", "abandoned", "stalled").RequireExit(0)
+	r.c.CLI("topic", "delete", "keyed", "--yes").RequireExit(0)
+	r.c.CLI("node", "drain", "1", "--cancel").RequireExit(0)
 	r.renewCertificate(365 * 24 * time.Hour)
 	require.NoError(t, n3.SetClock(0))
 	require.NoError(t, n2.SetRules())
@@ -270,8 +263,8 @@ func (r *alertRun) hostAndClientFaults() {
 
 // commitStart commits offset 0 of a topic's first partition for a group without members.
 func (r *alertRun) commitStart(group, topic string) {
-	request(r.t, r.c.Node(1), 3, &kmsg.FindCoordinatorRequest{CoordinatorKey: group}) // creates the offsets topic
-	untilAccepted(r.t, r.c, 7, &kmsg.OffsetCommitRequest{Group: group, Generation: -1,
+	e2e.Request(r.t, r.c.Node(1), 3, &kmsg.FindCoordinatorRequest{CoordinatorKey: group}) // creates the offsets topic
+	e2e.UntilAccepted(r.c, 7, &kmsg.OffsetCommitRequest{Group: group, Generation: -1,
 		Topics: []kmsg.OffsetCommitRequestTopic{{Topic: topic, Partitions: []kmsg.OffsetCommitRequestTopicPartition{{LeaderEpoch: -1}}}}},
 		func(r *kmsg.OffsetCommitResponse) int16 { return r.Topics[0].Partitions[0].ErrorCode })
 }
@@ -285,10 +278,13 @@ func (r *alertRun) exhaustDescriptors(n *harness.Node) (restore func()) {
 		require.NoError(r.t, err)
 		open = append(open, conn)
 	}
-	eventually(r.t, time.Minute, "the node accepts the connections", func() bool { return openConnections(r.t, n) >= connections })
+	e2e.Await(r.t, time.Minute, "the node accepts the connections", func() error {
+		accepted := openConnections(r.t, n)
+		return e2e.Check(accepted >= connections, accepted)
+	})
 	var limit unix.Rlimit
 	require.NoError(r.t, unix.Prlimit(n.Pid(), unix.RLIMIT_NOFILE, nil, &limit))
-	lowered := unix.Rlimit{Cur: uint64(1.05 * metricOf(r.t, n, "process_open_fds")), Max: limit.Max}
+	lowered := unix.Rlimit{Cur: uint64(1.05 * e2e.Metric(r.t, n, "process_open_fds")), Max: limit.Max}
 	require.NoError(r.t, unix.Prlimit(n.Pid(), unix.RLIMIT_NOFILE, &lowered, nil))
 	return func() {
 		require.NoError(r.t, unix.Prlimit(n.Pid(), unix.RLIMIT_NOFILE, &limit, nil))
@@ -302,7 +298,7 @@ func (r *alertRun) exhaustDescriptors(n *harness.Node) (restore func()) {
 func (r *alertRun) nodeFailures() {
 	t, n := r.t, r.c.Node(3)
 	dir := fmt.Sprintf("{dir=%q}", n.DataDir())
-	total := metricOf(t, n, "cordwood_storage_total_bytes"+dir)
+	total := e2e.Metric(t, n, "cordwood_storage_total_bytes"+dir)
 	config, err := os.ReadFile(n.ConfigFile())
 	require.NoError(t, err)
 	restartWith := func(diskStop float64) {
@@ -313,7 +309,7 @@ func (r *alertRun) nodeFailures() {
 		require.NoError(t, n.WaitReady(t.Context()))
 	}
 
-	assigned(t, r.c, "strict", [][]int{{1, 2, 3}}, "min.insync.replicas=3")
+	r.c.CreateTopicOn("strict", [][]int32{{1, 2, 3}}, "min.insync.replicas=3")
 	stopWriting := r.keepWriting("strict")
 	require.NoError(t, n.Kill())
 	r.fires("NodeDown", "instance", n.HTTP)
@@ -327,7 +323,7 @@ func (r *alertRun) nodeFailures() {
 	restartWith(total)
 	r.fires("DiskFull", "instance", n.HTTP)
 	r.fires("DataLossPossible", "job", mainJob)
-	restartWith(max(0, metricOf(t, n, "cordwood_storage_free_bytes"+dir)-total/40))
+	restartWith(max(0, e2e.Metric(t, n, "cordwood_storage_free_bytes"+dir)-total/40))
 	r.fires("DiskLow", "instance", n.HTTP)
 	restartWith(1 << 30)
 	r.fires("NodeRestarting", "instance", n.HTTP)
@@ -339,7 +335,7 @@ func (r *alertRun) nodeFailures() {
 func (r *alertRun) lostMajority() {
 	t, n := r.t, r.c.Node(1)
 	for _, name := range []string{"ledger", "backlog"} {
-		waitPartitions(t, n, name, time.Minute, "node 1 leads", func(v partitionView) bool { return v.leader == n.ID })
+		e2e.AwaitPartitions(t, n, name, time.Minute, "node 1 leads", func(v client.Partition) bool { return int(v.Leader) == n.ID })
 	}
 	producer := r.newClient(kgo.TransactionalID("stuck"), kgo.TransactionTimeout(20*time.Second))
 	require.NoError(t, producer.BeginTransaction())
@@ -347,16 +343,16 @@ func (r *alertRun) lostMajority() {
 	require.NoError(t, r.c.Kill(r.c.Nodes[1:]...))
 
 	require.NoError(t, n.SetRules(vfs.Rule{Op: vfs.OpRead, Path: "backlog-0/*.log", Error: "EIO"}))
-	eventually(t, time.Minute, "a fetch hits the read error", func() bool {
-		resp := request(t, n, 11, &kmsg.FetchRequest{ReplicaID: -1, MaxBytes: 1, SessionEpoch: -1, Topics: []kmsg.FetchRequestTopic{
+	e2e.Await(t, time.Minute, "a fetch hits the read error", func() error {
+		resp := e2e.Request(t, n, 11, &kmsg.FetchRequest{ReplicaID: -1, MaxBytes: 1, SessionEpoch: -1, Topics: []kmsg.FetchRequestTopic{
 			{Topic: "backlog", Partitions: []kmsg.FetchRequestTopicPartition{{CurrentLeaderEpoch: -1, PartitionMaxBytes: 1}}},
 		}})
-		return resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode != 0
+		return e2e.Check(resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode != 0, resp)
 	})
 	require.NoError(t, n.SetRules())
 
-	second := newRestored(t, random(t))
-	r.prometheus.Scrape(secondJob, second.c)
+	second := newRestored(t, e2e.Random(t))
+	r.prometheus.Scrape(secondJob, second.c.Cluster)
 	second.rollBackUnnoticed(t)
 	r.fires("CommittedRecordsMissing", "job", secondJob)
 	r.fires("ReplicaQuarantined", "instance", second.holder.HTTP)

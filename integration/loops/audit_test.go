@@ -14,13 +14,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/transport/client"
 )
 
 // TestAuditHasEveryChangeOnce creates topics through every node while the leader of the audit is killed, and while another node stops in
 // order right after its last change. Each change must be recorded once, by the node that received the request.
 func TestAuditHasEveryChangeOnce(t *testing.T) {
-	c := start(t, 3, harness.Options{Settings: "audit: { enabled: true }"})
+	c := e2e.Start(t, 3, harness.Options{Settings: "audit: { enabled: true }"})
 	want := map[string]int{}
 	through := func(n *harness.Node) {
 		t.Helper()
@@ -35,13 +36,13 @@ func TestAuditHasEveryChangeOnce(t *testing.T) {
 		require.Zero(t, resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
 	}
 	recorded := func() map[string]int {
-		out, output, code := command(t, c, "audit", "--since", "beginning", "-o", "json")
-		if code != 0 {
-			require.Contains(t, output, "nothing was recorded yet")
+		audit := c.CLI("audit", "--since", "beginning", "-o", "json")
+		if audit.Code != 0 {
+			require.Contains(t, audit.Stderr, "nothing was recorded yet")
 			return nil
 		}
 		got := map[string]int{}
-		for line := range strings.Lines(out) {
+		for line := range strings.Lines(audit.Stdout) {
 			var r client.AuditRecord
 			require.NoError(t, json.Unmarshal([]byte(line), &r))
 			require.Equal(t, []string{"create", "done"}, []string{r.Action, r.Outcome}, line)
@@ -52,7 +53,10 @@ func TestAuditHasEveryChangeOnce(t *testing.T) {
 	}
 	complete := func(why string) {
 		t.Helper()
-		eventually(t, 20*time.Second, "every change is in the audit "+why, func() bool { return len(recorded()) >= len(want) })
+		e2e.Await(t, 20*time.Second, "every change is in the audit "+why, func() error {
+			got := recorded()
+			return e2e.Check(len(got) >= len(want), got)
+		})
 		require.Equal(t, want, recorded())
 	}
 	for _, n := range c.Nodes {
@@ -60,8 +64,7 @@ func TestAuditHasEveryChangeOnce(t *testing.T) {
 	}
 	complete("at first")
 
-	leader := describe(t, c, client.AuditTopic)[0].Leader
-	at := slices.IndexFunc(c.Nodes, func(n *harness.Node) bool { return n.ID == leader })
+	at := slices.Index(c.Nodes, c.Leader(client.AuditTopic, 0))
 	killed, others := c.Nodes[at], slices.Delete(slices.Clone(c.Nodes), at, at+1)
 	require.NoError(t, killed.Kill())
 	for range 5 {

@@ -4,8 +4,8 @@ package loops
 
 import (
 	"cmp"
-	"context"
 	"errors"
+	"fmt"
 	"math"
 	"net"
 	"slices"
@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/logstore/record"
 	"cordwood/transport/rpc"
 )
@@ -28,26 +29,26 @@ const closed int16 = math.MaxInt16
 // TestBadRequestsLeaveGroupsAlone sends to one node what only a broken or hostile client sends. Each request must get Kafka's error, and
 // every group must stay as it was.
 func TestBadRequestsLeaveGroupsAlone(t *testing.T) {
-	c := start(t, 1, harness.Options{
+	c := e2e.Start(t, 1, harness.Options{
 		Settings: "groups: { initial_rebalance_delay: 50ms }\nlimits: { request_max_bytes: 2MiB, inflight_bytes: 8MiB }",
 	})
-	topic(t, c, "read", 2)
+	c.CreateTopic("read", 2)
 	n := c.Nodes[0]
-	eventually(t, 30*time.Second, "all groups have a coordinator", func() bool {
-		req := kmsg.NewPtrFindCoordinatorRequest()
-		req.CoordinatorKeys = []string{"victim"}
-		return request(t, n, 4, req).(*kmsg.FindCoordinatorResponse).Coordinators[0].ErrorCode == 0 &&
-			request(t, n, 5, kmsg.NewPtrListGroupsRequest()).(*kmsg.ListGroupsResponse).ErrorCode == 0
+	e2e.Await(t, 30*time.Second, "all groups have a coordinator", func() error {
+		req := &kmsg.FindCoordinatorRequest{CoordinatorKeys: []string{"victim"}}
+		found := e2e.Request(t, n, 4, req).(*kmsg.FindCoordinatorResponse).Coordinators[0]
+		listed := e2e.Request(t, n, 5, kmsg.NewPtrListGroupsRequest()).(*kmsg.ListGroupsResponse)
+		return errors.Join(kerr.ErrorForCode(found.ErrorCode), kerr.ErrorForCode(listed.ErrorCode))
 	})
 	for _, group := range []string{"bystander", "victim"} {
 		m := newReader(t, n, group)
 		m.join(1)
 		require.Zero(t, m.sync("read").ErrorCode)
-		require.Zero(t, errorOf(request(t, n, 8, m.commit("read", 0, 7, "note"))))
+		require.Zero(t, errorOf(e2e.Request(t, n, 8, m.commit("read", 0, 7, "note"))))
 	}
 	t.Run("a bad field", func(t *testing.T) { badFields(t, n) })
 	t.Run("an offset below zero", func(t *testing.T) { negativeOffset(t, n) })
-	t.Run("an assignment of unknown topics", func(t *testing.T) { oddAssignment(t, c) })
+	t.Run("an assignment of unknown topics", func(t *testing.T) { oddAssignment(t, c.For(t)) })
 	t.Run("a member that never syncs", func(t *testing.T) { neverSyncs(t, n) })
 	t.Run("200 clients that close at once", func(t *testing.T) { closeAtOnce(t, n) })
 	t.Run("members that say much of themselves", func(t *testing.T) { largeMembers(t, n) })
@@ -92,7 +93,7 @@ func badFields(t *testing.T, n *harness.Node) {
 			if x.codes[i] < 0 {
 				continue // that is no mistake
 			}
-			require.Equal(t, x.codes[i], errorOf(request(t, n, q.version, q.req)), "%s: %s", x.what, kmsg.NameForKey(q.req.Key()))
+			require.Equal(t, x.codes[i], errorOf(e2e.Request(t, n, q.version, q.req)), "%s: %s", x.what, kmsg.NameForKey(q.req.Key()))
 			require.Equal(t, before, groupsOf(t, n), "%s: %s", x.what, kmsg.NameForKey(q.req.Key()))
 		}
 	}
@@ -106,7 +107,7 @@ func badFields(t *testing.T, n *harness.Node) {
 		"metadata of 4097 bytes": {kerr.OffsetMetadataTooLarge.Code, m.commit("read", 0, 9, strings.Repeat("m", 4097))},
 		"metadata of 64 KiB":     {closed, m.commit("read", 0, 9, long)},
 	} {
-		require.Equal(t, x.code, errorOf(request(t, n, 8, x.req)), what)
+		require.Equal(t, x.code, errorOf(e2e.Request(t, n, 8, x.req)), what)
 		require.Equal(t, before, groupsOf(t, n), what)
 	}
 }
@@ -116,7 +117,7 @@ func negativeOffset(t *testing.T, n *harness.Node) {
 	before := groupsOf(t, n)
 	m := newReader(t, n, "negative")
 	m.generation = -1
-	require.Zero(t, errorOf(request(t, n, 8, m.commit("read", 0, -5, ""))))
+	require.Zero(t, errorOf(e2e.Request(t, n, 8, m.commit("read", 0, -5, ""))))
 	after := groupsOf(t, n)
 	require.EqualValues(t, -5, after["negative"].offsets.Groups[0].Topics[0].Partitions[0].Offset)
 	delete(after, "negative")
@@ -124,7 +125,7 @@ func negativeOffset(t *testing.T, n *harness.Node) {
 }
 
 // oddAssignment lets a leader assign nonexistent topics, and something to a member that does not exist.
-func oddAssignment(t *testing.T, c *harness.Cluster) {
+func oddAssignment(t *testing.T, c *e2e.Cluster) {
 	n := c.Nodes[0]
 	before := groupsOf(t, n)
 	m := newReader(t, n, "odd")
@@ -132,10 +133,10 @@ func oddAssignment(t *testing.T, c *harness.Cluster) {
 	req := m.syncRequest("missing")
 	want := slices.Clone(req.GroupAssignment[0].MemberAssignment)
 	req.GroupAssignment = append(req.GroupAssignment, kmsg.SyncGroupRequestGroupAssignment{MemberID: "nobody", MemberAssignment: want})
-	got := request(t, n, 5, req).(*kmsg.SyncGroupResponse)
+	got := e2e.Request(t, n, 5, req).(*kmsg.SyncGroupResponse)
 	require.Zero(t, got.ErrorCode)
 	require.Equal(t, want, got.MemberAssignment, "what it means is the members' matter")
-	require.Contains(t, cordwood(t, c, []int{0}, "group", "describe", "odd"), "missing")
+	require.Contains(t, c.CLI("group", "describe", "odd").RequireExit(0).Stdout, "missing")
 	after := groupsOf(t, n)
 	delete(after, "odd")
 	require.Equal(t, before, after)
@@ -154,8 +155,9 @@ func neverSyncs(t *testing.T, n *harness.Node) {
 	require.NoError(t, err)
 	require.Zero(t, errorOf(resp))
 	require.Zero(t, good.sync("read").ErrorCode)
-	eventually(t, 10*time.Second, "the member is removed", func() bool {
-		return errorOf(request(t, n, 4, good.heartbeat())) == kerr.RebalanceInProgress.Code
+	e2e.Await(t, 10*time.Second, "the member is removed", func() error {
+		code := errorOf(e2e.Request(t, n, 4, good.heartbeat()))
+		return e2e.Check(code == kerr.RebalanceInProgress.Code, code)
 	})
 	good.rejoin(1)
 	require.Zero(t, good.sync("read").ErrorCode)
@@ -184,7 +186,7 @@ func closeAtOnce(t *testing.T, n *harness.Node) {
 	}
 	storm(9, "crowd")
 	require.Equal(t, before, groupsOf(t, n))
-	require.Zero(t, errorOf(request(t, n, 4, first.heartbeat())))
+	require.Zero(t, errorOf(e2e.Request(t, n, 4, first.heartbeat())))
 	second := newReader(t, n, "crowd")
 	second.requestMemberID()
 	waiting := second.start(9, second.joinRequest(1))
@@ -195,14 +197,15 @@ func closeAtOnce(t *testing.T, n *harness.Node) {
 
 	storm(3, "crowd of old clients") // these are members as soon as they ask
 	alone := newReader(t, n, "crowd of old clients")
-	eventually(t, 30*time.Second, "the only client that is left has the group for itself", func() bool {
+	e2e.Await(t, 30*time.Second, "the only client that is left has the group for itself", func() error {
 		alone.id = ""
 		alone.requestMemberID()
-		resp := request(t, n, 9, alone.joinRequest(1)).(*kmsg.JoinGroupResponse)
-		if alone.generation = resp.Generation; resp.ErrorCode != 0 || resp.LeaderID != alone.id || len(resp.Members) != 1 {
-			return false
+		resp := e2e.Request(t, n, 9, alone.joinRequest(1)).(*kmsg.JoinGroupResponse)
+		alone.generation = resp.Generation
+		if resp.ErrorCode != 0 || resp.LeaderID != alone.id || len(resp.Members) != 1 {
+			return fmt.Errorf("joined as %+v", resp)
 		}
-		return alone.sync("read").ErrorCode == 0
+		return kerr.ErrorForCode(alone.sync("read").ErrorCode)
 	})
 	after := groupsOf(t, n)
 	require.Equal(t, before["bystander"], after["bystander"])
@@ -224,10 +227,11 @@ func largeMembers(t *testing.T, n *harness.Node) {
 		req.Protocols[0].Metadata = append(req.Protocols[0].Metadata, make([]byte, 1<<20)...)
 		waiting = append(waiting, m.start(9, req))
 	}
-	eventually(t, 10*time.Second, "all are in the group", func() bool {
-		return len(describeGroups(t, n, "large").Groups[0].Members) == 11
+	e2e.Await(t, 10*time.Second, "all are in the group", func() error {
+		members := len(describeGroups(t, n, "large").Groups[0].Members)
+		return e2e.Check(members == 11, members)
 	})
-	require.Less(t, metricOf(t, n, "cordwood_inflight_bytes"), 256e3, "bytes that requests hold")
+	require.Less(t, e2e.Metric(t, n, "cordwood_inflight_bytes"), 256e3, "bytes that requests hold")
 	first.rejoin(11)
 	for _, w := range waiting {
 		resp, err := w.Wait(t.Context())
@@ -241,15 +245,15 @@ func largeMembers(t *testing.T, n *harness.Node) {
 
 // TestCompactedTopicNeedsKeys sends a batch in which some records have no key. All of it is refused, and those records are named.
 func TestCompactedTopicNeedsKeys(t *testing.T) {
-	c := start(t, 1, harness.Options{})
-	topic(t, c, "newest", 1, "cleanup.policy=compact")
+	c := e2e.Start(t, 1, harness.Options{})
+	c.CreateTopic("newest", 1, "cleanup.policy=compact")
 	produce := func(records ...record.NewRecord) kmsg.ProduceResponseTopicPartition {
 		req := kmsg.NewPtrProduceRequest()
 		req.Acks, req.TimeoutMillis = -1, 5000
 		p := kmsg.NewProduceRequestTopicPartition()
 		p.Records = record.NewBatch(0, records...)
 		req.Topics = []kmsg.ProduceRequestTopic{{Topic: "newest", Partitions: []kmsg.ProduceRequestTopicPartition{p}}}
-		return request(t, c.Nodes[0], 9, req).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
+		return e2e.Request(t, c.Nodes[0], 9, req).(*kmsg.ProduceResponse).Topics[0].Partitions[0]
 	}
 	now := time.Now().UnixMilli()
 	good := record.NewRecord{Key: []byte("k"), Value: []byte("v"), Timestamp: now}
@@ -314,10 +318,10 @@ func (m *reader) join(seconds int32) {
 // rejoin waits until the group rebalances, rejoins, and expects to lead the given number of members.
 func (m *reader) rejoin(members int) {
 	m.t.Helper()
-	eventually(m.t, 15*time.Second, "the group wants its members to join", func() bool {
+	e2e.Await(m.t, 15*time.Second, "the group wants its members to join", func() error {
 		resp, err := m.start(4, m.heartbeat()).Wait(m.t.Context())
 		require.NoError(m.t, err)
-		return errorOf(resp) == kerr.RebalanceInProgress.Code
+		return e2e.Check(errorOf(resp) == kerr.RebalanceInProgress.Code, resp)
 	})
 	resp, err := m.start(9, m.joinRequest(1)).Wait(m.t.Context())
 	require.NoError(m.t, err)
@@ -367,30 +371,6 @@ func (m *reader) commit(topic string, partition int32, offset int64, note string
 	return req
 }
 
-// request sends a request over a new connection. The response is nil if the node closes it instead.
-func request(t *testing.T, n *harness.Node, version int16, req kmsg.Request) kmsg.Response {
-	t.Helper()
-	resp, err := tryRequest(t.Context(), n, version, req)
-	if errors.Is(err, rpc.ErrClosed) && !errors.Is(err, context.DeadlineExceeded) {
-		return nil
-	}
-	require.NoError(t, err, kmsg.NameForKey(req.Key()))
-	return resp
-}
-
-// tryRequest is like request, for nodes that may be dead.
-func tryRequest(ctx context.Context, n *harness.Node, version int16, req kmsg.Request) (kmsg.Response, error) {
-	ctx, cancel := context.WithTimeout(ctx, 15*time.Second)
-	defer cancel()
-	conn, err := rpc.Dial(ctx, n.External, rpc.Options{ClientID: "tester"})
-	if err != nil {
-		return nil, err
-	}
-	defer conn.Close()
-	req.SetVersion(version)
-	return conn.Do(ctx, req)
-}
-
 // errorOf returns the error code of a response for one group or one partition.
 func errorOf(resp kmsg.Response) int16 {
 	switch r := resp.(type) {
@@ -412,7 +392,7 @@ func describeGroups(t *testing.T, n *harness.Node, names ...string) *kmsg.Descri
 	t.Helper()
 	req := kmsg.NewPtrDescribeGroupsRequest()
 	req.Groups = names
-	return request(t, n, 5, req).(*kmsg.DescribeGroupsResponse)
+	return e2e.Request(t, n, 5, req).(*kmsg.DescribeGroupsResponse)
 }
 
 // groupState is what clients can learn of a group.
@@ -426,12 +406,12 @@ type groupState struct {
 func groupsOf(t *testing.T, n *harness.Node) map[string]groupState {
 	t.Helper()
 	all := map[string]groupState{}
-	for _, g := range request(t, n, 5, kmsg.NewPtrListGroupsRequest()).(*kmsg.ListGroupsResponse).Groups {
+	for _, g := range e2e.Request(t, n, 5, kmsg.NewPtrListGroupsRequest()).(*kmsg.ListGroupsResponse).Groups {
 		req := kmsg.NewPtrOffsetFetchRequest()
 		of := kmsg.NewOffsetFetchRequestGroup()
 		of.Group = g.Group
 		req.Groups = append(req.Groups, of)
-		s := groupState{g, describeGroups(t, n, g.Group).Groups[0], request(t, n, 8, req).(*kmsg.OffsetFetchResponse)}
+		s := groupState{g, describeGroups(t, n, g.Group).Groups[0], e2e.Request(t, n, 8, req).(*kmsg.OffsetFetchResponse)}
 		slices.SortFunc(s.described.Members, func(a, b kmsg.DescribeGroupsResponseGroupMember) int { return cmp.Compare(a.MemberID, b.MemberID) })
 		all[g.Group] = s
 	}

@@ -5,8 +5,6 @@ package loops
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -14,22 +12,22 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/cluster/logmsg"
 	"cordwood/integration/harness"
-	"cordwood/integration/torture/workload"
+	"cordwood/integration/internal/e2e"
 	"cordwood/transport/client"
 )
 
 // TestOneClusterFormsInAnyOrder starts five nodes in random order and wipes one of them. Then it stops all, wipes two, and
 // starts these two first. There must be one cluster with one id, created once, and no topic may be lost.
 func TestOneClusterFormsInAnyOrder(t *testing.T) {
-	rng := random(t)
-	table := NewTable("round", "voters", "order", "founded by", "ready in", "wiped", "non-voter first", "votes again in", "wiped first",
+	rng := e2e.Random(t)
+	table := resultTable(t, "round", "voters", "order", "founded by", "ready in", "wiped", "non-voter first", "votes again in", "wiped first",
 		"all in sync in", "cluster ids", "verdict")
-	defer table.Print(os.Stdout)
-	for round := range *rounds {
+	for round := range e2e.Rounds(1) {
 		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 		votes := 3 + round%2*2
-		c := prepare(t, 5, harness.Options{RaftSettings: []string{fmt.Sprintf("voters: %d", votes)}})
+		c := e2e.Prepare(t, 5, harness.Options{RaftSettings: []string{fmt.Sprintf("voters: %d", votes)}})
 		b := bootstrap{c: c, ctx: ctx, votes: votes}
 
 		order := rng.Perm(5)
@@ -39,20 +37,17 @@ func TestOneClusterFormsInAnyOrder(t *testing.T) {
 		}
 		require.NoError(t, c.WaitReady(ctx, 60*time.Second))
 		ready := time.Since(began)
-		b.id = info(t, c).ClusterID
+		b.id = c.Info().ClusterID
 		b.voters(t, "all votes given", func([]client.Voter) bool { return true })
-		topic(t, c, "loop", 5)
-		file := filepath.Join(t.TempDir(), "acked")
-		w, err := workload.StartWriter(workload.WriterOptions{Seeds: c.Bootstrap(), Topic: "loop", Tag: fmt.Sprintf("r%d", round), File: file,
-			Rate: 300, Size: 200})
-		require.NoError(t, err)
+		c.CreateTopic("loop", 5)
+		w := c.StartWriter("loop", fmt.Sprintf("r%d", round), 300)
 		require.NoError(t, w.WaitAcked(ctx, 300))
-		inSync(t, c, "loop")
+		c.AwaitInSync("loop")
 
 		// Wipe one voter while the others run.
 		all := b.voters(t, "all votes given", func([]client.Voter) bool { return true })
 		wiped := c.Node(int(all[rng.IntN(votes)].ID))
-		mark := markLogs(t, c)
+		mark := c.MarkLogs()
 		require.NoError(t, wiped.Kill())
 		old := b.directoryOf(t, wiped, all)
 		require.NoError(t, wiped.Wipe())
@@ -64,8 +59,8 @@ func TestOneClusterFormsInAnyOrder(t *testing.T) {
 				!slices.ContainsFunc(voters, func(v client.Voter) bool { return v.Directory == old })
 		})
 		again := time.Since(began)
-		b.nonVoterFirst(t, logsSince(t, c, mark), wiped)
-		inSync(t, c, "loop")
+		b.nonVoterFirst(t, c.LogsSince(mark), wiped)
+		c.AwaitInSync("loop")
 		require.NoError(t, w.WaitAcked(ctx, 100))
 		require.NoError(t, w.Stop(60*time.Second))
 		require.Empty(t, w.Errors())
@@ -75,20 +70,19 @@ func TestOneClusterFormsInAnyOrder(t *testing.T) {
 		for _, n := range c.Nodes {
 			require.NoError(t, n.Stop(30*time.Second))
 		}
-		mark = markLogs(t, c)
+		mark = c.MarkLogs()
 		for _, n := range first {
 			require.NoError(t, n.Wipe())
 			require.NoError(t, n.Start())
 		}
 		b.checkWipedNodesWait(t, first, mark)
 		began = time.Now()
-		require.NoError(t, c.Start())
-		require.NoError(t, c.WaitReady(ctx, 60*time.Second))
-		inSync(t, c, "loop")
+		c.StartAll(60 * time.Second)
+		c.AwaitInSync("loop")
 		whole := time.Since(began)
 		founded, by := b.countBootstraps(t)
 		require.Equal(t, 1, founded, "no second bootstrap")
-		v := verify(t, c, "loop", file)
+		v := c.Verify("loop", w.File)
 		require.Equal(t, "ok", v.Verdict, "%+v", v)
 		clusters := b.clusterIDs(t)
 		require.Equal(t, []string{b.id}, clusters)
@@ -103,7 +97,7 @@ func TestOneClusterFormsInAnyOrder(t *testing.T) {
 
 // bootstrap is one round.
 type bootstrap struct {
-	c   *harness.Cluster
+	c   *e2e.Cluster
 	ctx context.Context
 	id  string // of the cluster
 
@@ -113,15 +107,15 @@ type bootstrap struct {
 // voters waits until the nodes report the wanted raft voters.
 func (b *bootstrap) voters(t *testing.T, what string, want func([]client.Voter) bool) []client.Voter {
 	t.Helper()
-	admin := connect(t, b.c)
+	admin := b.c.Admin()
 	defer admin.Close()
 	var quorum *client.Quorum
-	eventually(t, 30*time.Second, what, func() bool {
+	e2e.Await(t, 30*time.Second, what, func() error {
 		ctx, cancel := context.WithTimeout(b.ctx, 5*time.Second)
 		defer cancel()
 		var err error
 		quorum, err = admin.Quorum(ctx)
-		return err == nil && len(quorum.Voters) == b.votes && want(quorum.Voters)
+		return e2e.Check(err == nil && len(quorum.Voters) == b.votes && want(quorum.Voters), quorum, err)
 	})
 	return quorum.Voters
 }
@@ -135,15 +129,15 @@ func (b *bootstrap) directoryOf(t *testing.T, n *harness.Node, voters []client.V
 
 // nonVoterFirst checks the changes of raft's membership: the wiped node joins without a vote, gets one, and only then its old
 // identity is removed.
-func (b *bootstrap) nonVoterFirst(t *testing.T, lines []logLine, wiped *harness.Node) {
+func (b *bootstrap) nonVoterFirst(t *testing.T, lines []e2e.LogLine, wiped *harness.Node) {
 	t.Helper()
 	var changes []string
 	for _, l := range lines {
-		if l.Msg == membershipChanged && strings.HasPrefix(l.Server, fmt.Sprintf("%d.", wiped.ID)) {
-			changes = append(changes, l.Why)
+		if l.Msg == logmsg.MembershipChanged && strings.HasPrefix(l.Server, fmt.Sprintf("%d.", wiped.ID)) {
+			changes = append(changes, l.Reason)
 		}
 	}
-	require.Equal(t, []string{serverJoined, voterReturned, oldVoterRemoved}, changes)
+	require.Equal(t, []string{logmsg.ServerJoined, logmsg.VoterReturned, logmsg.OldVoterRemoved}, changes)
 }
 
 // twoToWipe returns two nodes without which the voters still have a majority.
@@ -172,11 +166,11 @@ func (b *bootstrap) twoToWipe(t *testing.T, order []int) []*harness.Node {
 }
 
 // checkWipedNodesWait checks that wiped nodes do not create a cluster without the others, and log that they wait.
-func (b *bootstrap) checkWipedNodesWait(t *testing.T, nodes []*harness.Node, mark logMark) {
+func (b *bootstrap) checkWipedNodesWait(t *testing.T, nodes []*harness.Node, mark e2e.LogMark) {
 	t.Helper()
 	for _, n := range nodes {
-		eventually(t, 10*time.Second, fmt.Sprintf("node %d waits", n.ID), func() bool {
-			return slices.ContainsFunc(logsSince(t, b.c, mark), func(l logLine) bool { return l.from == n && l.Msg == waitingForCluster })
+		b.c.AwaitLog(mark, 10*time.Second, fmt.Sprintf("node %d waits", n.ID), func(l e2e.LogLine) bool {
+			return l.Node == n && l.Msg == logmsg.WaitingForCluster
 		})
 		require.False(t, n.Ready(b.ctx))
 	}
@@ -185,10 +179,10 @@ func (b *bootstrap) checkWipedNodesWait(t *testing.T, nodes []*harness.Node, mar
 // countBootstraps counts how often any node created a cluster.
 func (b *bootstrap) countBootstraps(t *testing.T) (n, by int) {
 	t.Helper()
-	for _, l := range logsSince(t, b.c, nil) {
-		if l.Msg == creatingCluster {
+	for _, l := range b.c.LogsSince(nil) {
+		if l.Msg == logmsg.CreatingCluster {
 			n++
-			by = l.from.ID
+			by = l.Node.ID
 		}
 	}
 	return n, by
@@ -199,8 +193,7 @@ func (b *bootstrap) clusterIDs(t *testing.T) []string {
 	t.Helper()
 	var ids []string
 	for _, n := range b.c.Nodes {
-		one := &harness.Cluster{Nodes: []*harness.Node{n}}
-		ids = append(ids, info(t, one).ClusterID)
+		ids = append(ids, e2e.At(t, n.External).Info().ClusterID)
 	}
 	slices.Sort(ids)
 	return slices.Compact(ids)

@@ -36,7 +36,7 @@ func containers(t *testing.T, nodes int, bytes int64) func(node int) []string {
 			err = os.WriteFile(filepath.Join(dir, limit), fmt.Append(nil, bytes), 0o644)
 		}
 		if errors.Is(err, os.ErrPermission) || errors.Is(err, os.ErrNotExist) {
-			fmt.Println("NOT TESTED: nodes in a container of limited memory, because this user may not make control groups:", err)
+			t.Log("NOT TESTED: nodes in a container of limited memory, because this user may not make control groups:", err)
 			return nil
 		}
 		require.NoError(t, err)

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/transport/client"
 )
 
@@ -26,22 +27,19 @@ const (
 
 // clockProbe has a topic "kept" with the default retention, and a topic "sized" whose deletions show that retention has run.
 type clockProbe struct {
-	*harness.Cluster
+	*e2e.Cluster
 	t      *testing.T
 	client *kgo.Client
 }
 
 func newClockProbe(t *testing.T, nodes int) *clockProbe {
-	p := &clockProbe{Cluster: start(t, nodes, harness.Options{Settings: fastRetention}), t: t}
-	var err error
-	p.client, err = kgo.NewClient(kgo.SeedBrokers(p.Bootstrap()...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	p := &clockProbe{Cluster: e2e.Start(t, nodes, harness.Options{Settings: fastRetention}), t: t}
+	p.client = p.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.MetadataMinAge(50*time.Millisecond), kgo.RecordDeliveryTimeout(30*time.Second))
-	require.NoError(t, err)
-	t.Cleanup(p.client.Close)
-	topic(t, p.Cluster, "kept", nodes, "message.timestamp.type=LogAppendTime")
-	topic(t, p.Cluster, "sized", nodes, "retention.bytes=0")
+	p.CreateTopic("kept", nodes, "message.timestamp.type=LogAppendTime")
+	p.CreateTopic("sized", nodes, "retention.bytes=0")
 	p.produce("kept", clockRecords)
-	inSync(t, p.Cluster, "kept")
+	p.AwaitInSync("kept")
 	return p
 }
 
@@ -66,20 +64,25 @@ func (p *clockProbe) logStarts(topic string) (starts []int64) {
 
 // requireNothingDeleted lets every leader apply retention, and checks that "kept" is whole.
 func (p *clockProbe) requireNothingDeleted() {
-	var before []int64
-	eventually(p.t, 30*time.Second, "leaders", func() bool { before = p.logStarts("sized"); return before != nil })
+	before := p.awaitLogStarts("sized")
 	p.produce("sized", 1)
-	eventually(p.t, 30*time.Second, "retention by size", func() bool {
+	e2e.Await(p.t, 30*time.Second, "retention by size", func() error {
 		starts := p.logStarts("sized")
-		return starts != nil && slices.Min(starts) > slices.Max(before)
+		return e2e.Check(starts != nil && slices.Min(starts) > slices.Max(before), starts)
 	})
-	var starts []int64
-	eventually(p.t, 30*time.Second, "leaders", func() bool { starts = p.logStarts("kept"); return starts != nil })
-	require.Equal(p.t, make([]int64, len(p.Nodes)), starts)
+	require.Equal(p.t, make([]int64, len(p.Nodes)), p.awaitLogStarts("kept"))
 }
 
-func (p *clockProbe) leads(node int) bool {
-	return slices.ContainsFunc(describe(p.t, p.Cluster, "kept"), func(i partitionInfo) bool { return i.Leader == node })
+func (p *clockProbe) awaitLogStarts(topic string) []int64 {
+	get := func() []int64 { return p.logStarts(topic) }
+	return e2e.AwaitValue(p.t, 30*time.Second, "leaders", get, func(starts []int64) bool { return starts != nil })
+}
+
+func (p *clockProbe) leaders() (nodes []int) {
+	for _, partition := range p.Partitions("kept") {
+		nodes = append(nodes, int(partition.Leader))
+	}
+	return nodes
 }
 
 func (p *clockProbe) restartWithClock(n *harness.Node, offset time.Duration) {
@@ -91,11 +94,11 @@ func (p *clockProbe) restartWithClock(n *harness.Node, offset time.Duration) {
 
 // awaitBlame waits until health names exactly these nodes in a reason or warning.
 func (p *clockProbe) awaitBlame(kind string, nodes ...int32) {
-	eventually(p.t, 30*time.Second, fmt.Sprintf("%s names %v", kind, nodes), func() bool {
-		out, _, _ := command(p.t, p.Cluster, "health", "-o", "json")
+	e2e.Await(p.t, 30*time.Second, fmt.Sprintf("%s names %v", kind, nodes), func() error {
+		result := p.CLI("health", "-o", "json")
 		var h struct{ Reasons, Warnings []client.Reason }
-		if json.Unmarshal([]byte(out), &h) != nil {
-			return false
+		if err := json.Unmarshal([]byte(result.Stdout), &h); err != nil {
+			return fmt.Errorf("%w: %s", err, result)
 		}
 		var named []int32
 		for _, r := range slices.Concat(h.Reasons, h.Warnings) {
@@ -103,7 +106,7 @@ func (p *clockProbe) awaitBlame(kind string, nodes ...int32) {
 				named = r.Nodes
 			}
 		}
-		return slices.Equal(named, nodes)
+		return e2e.Check(slices.Equal(named, nodes), h)
 	})
 }
 
@@ -114,27 +117,27 @@ func TestWrongClockFromBootDeletesNothing(t *testing.T) {
 	for _, offset := range []time.Duration{wrongClockBy, -wrongClockBy} {
 		p.restartWithClock(n3, offset)
 		p.awaitBlame(client.ClocksDiffer, 3)
-		require.InDelta(t, offset.Seconds(), metricOf(t, n3, "cordwood_clock_skew_seconds"), 3)
-		inSync(t, p.Cluster, "kept")
+		require.InDelta(t, offset.Seconds(), e2e.Metric(t, n3, "cordwood_clock_skew_seconds"), 3)
+		p.AwaitInSync("kept")
 		p.produce("kept", 1)
 		p.requireNothingDeleted()
-		require.False(t, p.leads(3))
+		require.NotContains(t, p.leaders(), 3)
 	}
 	require.NoError(t, n3.SetClock(0))
 	p.awaitBlame(client.ClocksDiffer)
 	p.awaitBlame(client.ClockUnchecked)
-	eventually(t, time.Minute, "node 3 leads again", func() bool { return p.leads(3) })
+	e2e.AwaitValue(t, time.Minute, "node 3 leads again", p.leaders, func(leaders []int) bool { return slices.Contains(leaders, 3) })
 	p.requireNothingDeleted()
 }
 
 func TestControllerWhoseClockJumpsGivesUpLeadership(t *testing.T) {
 	t.Parallel()
 	p := newClockProbe(t, 3)
-	controller := info(t, p.Cluster).Controller
+	controller := p.Info().Controller
 	require.NoError(t, p.Node(controller).SetClock(-wrongClockBy))
 	p.awaitBlame(client.ClocksDiffer, int32(controller))
 	p.produce("sized", 1) // by that clock these records are a month ahead
-	eventually(t, 30*time.Second, "other leaders", func() bool { return !p.leads(controller) })
+	e2e.AwaitValue(t, 30*time.Second, "other leaders", p.leaders, func(leaders []int) bool { return !slices.Contains(leaders, controller) })
 	p.requireNothingDeleted()
 }
 
@@ -145,7 +148,7 @@ func TestOnlyVoterWaitsAfterAStartFarAhead(t *testing.T) {
 	for range 2 { // a restart does not end the wait
 		p.restartWithClock(n, wrongClockBy)
 		p.awaitBlame(client.ClockUnchecked, 1)
-		require.InDelta(t, 1, metricOf(t, n, "cordwood_clock_waiting"), 0)
+		require.InDelta(t, 1, e2e.Metric(t, n, "cordwood_clock_waiting"), 0)
 		p.requireNothingDeleted()
 	}
 	log, err := os.ReadFile(n.LogFile())
@@ -154,6 +157,9 @@ func TestOnlyVoterWaitsAfterAStartFarAhead(t *testing.T) {
 
 	require.NoError(t, n.SetClock(0))
 	p.awaitBlame(client.ClockUnchecked)
-	cordwood(t, p.Cluster, []int{0}, "topic", "alter", "kept", "-c", "retention.ms=1")
-	eventually(t, 30*time.Second, "retention by time", func() bool { return slices.Equal(p.logStarts("kept"), []int64{clockRecords}) })
+	p.CLI("topic", "alter", "kept", "-c", "retention.ms=1").RequireExit(0)
+	e2e.Await(t, 30*time.Second, "retention by time", func() error {
+		starts := p.logStarts("kept")
+		return e2e.Check(slices.Equal(starts, []int64{clockRecords}), starts)
+	})
 }

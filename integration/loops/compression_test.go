@@ -13,24 +13,22 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/torture/workload"
 )
 
 // TestKilledLeaderLosesNoRecompressedBatch kills leaders of a topic that stores zstd, under an idempotent writer that sends
 // uncompressed batches. Retries must be found although they are stored in another form, and replicas must hold the same bytes.
 func TestKilledLeaderLosesNoRecompressedBatch(t *testing.T) {
-	random(t)
-	c := start(t, 3, harness.Options{})
-	topic(t, c, "loop", 1, "compression.type=zstd", "segment.jitter.ms=1000")
-	file := filepath.Join(t.TempDir(), "acked")
-	w, err := workload.StartWriter(workload.WriterOptions{Seeds: c.Bootstrap(), Topic: "loop", Tag: "zstd", File: file, Rate: 1000, Size: 500})
-	require.NoError(t, err)
+	c := e2e.Start(t, 3, harness.Options{})
+	c.CreateTopic("loop", 1, "compression.type=zstd", "segment.jitter.ms=1000")
+	w := c.StartWriterWith(workload.WriterOptions{Topic: "loop", Tag: "zstd", Rate: 1000, Size: 500})
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	for range 3 {
 		require.NoError(t, w.WaitAcked(ctx, 500))
-		inSync(t, c, "loop")
-		leader := c.Node(describe(t, c, "loop")[0].Leader)
+		c.AwaitInSync("loop")
+		leader := c.Leader("loop", 0)
 		require.NoError(t, c.Kill(leader))
 		require.NoError(t, w.WaitAcked(ctx, 500))
 		require.NoError(t, leader.Start())
@@ -38,10 +36,10 @@ func TestKilledLeaderLosesNoRecompressedBatch(t *testing.T) {
 	}
 	require.NoError(t, w.Stop(30*time.Second))
 	require.Empty(t, w.Errors())
-	v := verify(t, c, "loop", file)
+	v := c.Verify("loop", w.File)
 	require.Equal(t, "ok", v.Verdict, "%+v", v)
-	inSync(t, c, "loop")
-	require.Contains(t, cordwood(t, c, []int{0}, "topic", "describe", "loop"), "segment.jitter.ms=1000 has no effect")
+	c.AwaitInSync("loop")
+	require.Contains(t, c.CLI("topic", "describe", "loop").RequireExit(0).Stdout, "segment.jitter.ms=1000 has no effect")
 
 	type batch struct {
 		BaseOffset, Size, ProducerID, Sequence int64
@@ -52,7 +50,7 @@ func TestKilledLeaderLosesNoRecompressedBatch(t *testing.T) {
 	for _, n := range c.Nodes {
 		require.NoError(t, n.Stop(30*time.Second))
 		var all []batch
-		out := cordwood(t, c, []int{0}, "log", "dump", filepath.Join(n.DataDir(), "loop-0"), "-o", "json")
+		out := c.CLI("log", "dump", filepath.Join(n.DataDir(), "loop-0"), "-o", "json").RequireExit(0).Stdout
 		for d := json.NewDecoder(strings.NewReader(out)); d.More(); {
 			var b batch
 			require.NoError(t, d.Decode(&b), out)

@@ -7,11 +7,13 @@ import (
 	"encoding/json"
 	"io"
 	"net/http"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/integration/internal/e2e"
 	"cordwood/transport/console"
 )
 
@@ -43,18 +45,18 @@ func (v consoleClient) request(t *testing.T, address, method, path string, body,
 // TestConsoleEnforcesTheUsersACLs: the console acts as the requesting principal, so that principal's ACLs apply. What was read
 // stands in the audit.
 func TestConsoleEnforcesTheUsersACLs(t *testing.T) {
-	opt := withSASL(t)
+	opt := e2e.WithSASL(t)
 	opt.Settings = `access: { mode: enforce, super_users: ["User:ANONYMOUS"] }
 audit: { enabled: true }`
-	c := start(t, 3, opt)
+	c := e2e.Start(t, 3, opt)
 	at := c.Nodes[0].HTTP
-	password := secretFile(t, "secret")
+	password := e2e.SecretFile(t, "secret")
 	for _, user := range []string{"alice", "bob", "eve"} {
-		cordwood(t, c, []int{0}, "user", "add", user, "--new-password-file", password)
+		c.CLI("user", "add", user, "--new-password-file", password).RequireExit(0)
 	}
-	cordwood(t, c, []int{0}, "topic", "create", "orders", "payroll", "-p", "2", "-r", "3")
-	cordwood(t, c, []int{0}, "acl", "add", "--user", "alice", "--user", "bob", "--operation", "describe", "--cluster")
-	cordwood(t, c, []int{0}, "acl", "add", "--user", "alice", "--operation", "read,write,describe", "--topic", "orders")
+	c.CLI("topic", "create", "orders", "payroll", "-p", "2", "-r", "3").RequireExit(0)
+	c.CLI("acl", "add", "--user", "alice", "--user", "bob", "--operation", "describe", "--cluster").RequireExit(0)
+	c.CLI("acl", "add", "--user", "alice", "--operation", "read,write,describe", "--topic", "orders").RequireExit(0)
 	nobody, guess := consoleClient{}, consoleClient{"alice", "wrong"}
 	alice, bob, eve := consoleClient{"alice", "secret"}, consoleClient{"bob", "secret"}, consoleClient{"eve", "secret"}
 
@@ -70,7 +72,10 @@ audit: { enabled: true }`
 		}
 		return names
 	}
-	eventually(t, 5*time.Second, "alice sees her topic", func() bool { return len(names(alice)) > 0 }) // rules reach the nodes one by one
+	e2e.Await(t, 5*time.Second, "alice sees her topic", func() error {
+		visible := names(alice)
+		return e2e.Check(len(visible) > 0, visible)
+	}) // rules reach the nodes one by one
 	require.Equal(t, []string{"orders"}, names(alice))
 	require.Empty(t, names(bob))
 
@@ -102,10 +107,10 @@ audit: { enabled: true }`
 		status := refused.who.request(t, at, refused.method, refused.path, refused.body, nil)
 		require.Contains(t, []int{http.StatusForbidden, http.StatusNotFound}, status, "%s: %s %s", refused.who.user, refused.method, refused.path)
 	}
-	require.NotEmpty(t, describe(t, c, "orders"), "it is still there")
+	require.NotEmpty(t, c.Partitions("orders"), "it is still there")
 
-	eventually(t, 30*time.Second, "the audit tells who read records", func() bool {
-		out, _, code := command(t, c, "audit", "--since", "beginning", "--user", "alice", "--resource", "orders")
-		return code == 0 && bytes.Contains([]byte(out), []byte("read records of topic orders"))
+	e2e.Await(t, 30*time.Second, "the audit tells who read records", func() error {
+		audit := c.CLI("audit", "--since", "beginning", "--user", "alice", "--resource", "orders")
+		return e2e.Check(audit.Code == 0 && strings.Contains(audit.Stdout, "read records of topic orders"), audit)
 	})
 }

@@ -5,7 +5,6 @@ package loops
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -17,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/transport/client"
 )
 
@@ -33,10 +33,9 @@ var controllerLosses = []struct {
 // again. The clients repeat nothing. So each request must succeed, and none may find that it was done before. Metadata never names the
 // controller -1.
 func TestAdminRequestsOutliveControllers(t *testing.T) {
-	table := NewTable("round", "controller", "was", "requests", "longest", "Metadata answers")
-	defer table.Print(os.Stdout)
-	c := start(t, 3, harness.Options{ClusterSettings: []string{shortSession}})
-	for round := range *rounds {
+	table := resultTable(t, "round", "controller", "was", "requests", "longest", "Metadata answers")
+	c := e2e.Start(t, 3, harness.Options{ClusterSettings: []string{shortSession}})
+	for round := range e2e.Rounds(1) {
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 		var admins []*admin
 		var work sync.WaitGroup
@@ -47,7 +46,7 @@ func TestAdminRequestsOutliveControllers(t *testing.T) {
 			work.Go(func() { a.watch(ctx) })
 		}
 		for _, loss := range controllerLosses {
-			controller := info(t, c).Controller
+			controller := c.Info().Controller
 			i := slices.IndexFunc(admins, func(a *admin) bool { return a.node.ID == controller })
 			require.GreaterOrEqual(t, i, 0, "no controller")
 			victim := admins[i]
@@ -126,9 +125,9 @@ func (a *admin) failed() error {
 func (a *admin) waitProgress(t *testing.T, ctx context.Context) {
 	t.Helper()
 	want := a.lives.Load() + 2
-	eventually(t, 30*time.Second, fmt.Sprintf("topics come and go through node %d", a.node.ID), func() bool {
+	e2e.Await(t, 30*time.Second, fmt.Sprintf("topics come and go through node %d", a.node.ID), func() error {
 		require.NoError(t, a.failed())
-		return a.lives.Load() >= want
+		return e2e.Check(a.lives.Load() >= want, a.lives.Load())
 	})
 }
 

@@ -16,24 +16,25 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/transport/rpc"
 )
 
 // TestCoordinatorLease checks both sides of the lease: lagging metadata causes no error, and a deposed coordinator serves no stale offset.
 func TestCoordinatorLease(t *testing.T) {
 	// Frequent heartbeats often overtake the metadata that they announce.
-	c := start(t, 3, harness.Options{Production: true, ClusterSettings: []string{"heartbeat_interval: 100ms"}})
-	topic(t, c, "loop", 1)
+	c := e2e.Start(t, 3, harness.Options{Production: true, ClusterSettings: []string{"heartbeat_interval: 100ms"}})
+	c.CreateTopic("loop", 1)
 	nodes := rpc.NewPool(rpc.PoolOptions{Address: func(id int32) (string, error) { return c.Node(int(id)).External, nil }})
 	defer func() { _ = nodes.Close() }()
 	byNode, tried := map[int32]*committer{}, 0
-	eventually(t, time.Minute, "a group on every node", func() bool {
+	e2e.Await(t, time.Minute, "a group on every node", func() error {
 		tried++
 		g := &committer{group: fmt.Sprint("group-", tried), nodes: nodes, names: len(c.Nodes), timeout: 15 * time.Second}
 		if g.find(t.Context()) == nil && g.commit(t.Context()) == nil {
 			byNode[g.at] = g
 		}
-		return len(byNode) == len(c.Nodes)
+		return e2e.Check(len(byNode) == len(c.Nodes), byNode)
 	})
 
 	t.Run("topic churn", func(t *testing.T) {
@@ -60,13 +61,19 @@ func TestCoordinatorLease(t *testing.T) {
 	})
 
 	t.Run("deposed coordinator", func(t *testing.T) {
-		deposed := c.Nodes[random(t).IntN(len(c.Nodes))]
+		deposed := c.Nodes[e2e.Random(t).IntN(len(c.Nodes))]
 		id := int32(deposed.ID)
 		g := byNode[id]
 		g.timeout = time.Second
 		require.NoError(t, deposed.Pause())
-		eventually(t, time.Minute, "a commit at the next coordinator", func() bool {
-			return g.find(t.Context()) == nil && g.at != id && g.commit(t.Context()) == nil
+		e2e.Await(t, time.Minute, "a commit at the next coordinator", func() error {
+			if err := g.find(t.Context()); err != nil {
+				return err
+			}
+			if g.at == id {
+				return errors.New("the paused node is still the coordinator")
+			}
+			return g.commit(t.Context())
 		})
 		require.NoError(t, deposed.Resume())
 		g.timeout = 15 * time.Second
@@ -79,14 +86,14 @@ func TestCoordinatorLease(t *testing.T) {
 }
 
 func createAndDelete(ctx context.Context, n *harness.Node, name string) error {
-	resp, err := tryRequest(ctx, n, 5, &kmsg.CreateTopicsRequest{
+	resp, err := e2e.TryRequest(ctx, n, 5, &kmsg.CreateTopicsRequest{
 		TimeoutMillis: 10_000, Topics: []kmsg.CreateTopicsRequestTopic{{Topic: name, NumPartitions: 1, ReplicationFactor: 3}},
 	})
 	if err != nil {
 		return err
 	}
 	created := kerr.ErrorForCode(resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
-	if resp, err = tryRequest(ctx, n, 5, &kmsg.DeleteTopicsRequest{TimeoutMillis: 10_000, TopicNames: []string{name}}); err != nil {
+	if resp, err = e2e.TryRequest(ctx, n, 5, &kmsg.DeleteTopicsRequest{TimeoutMillis: 10_000, TopicNames: []string{name}}); err != nil {
 		return err
 	}
 	return errors.Join(created, kerr.ErrorForCode(resp.(*kmsg.DeleteTopicsResponse).Topics[0].ErrorCode))

@@ -17,6 +17,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/torture/workload"
 )
 
@@ -47,26 +48,22 @@ var damages = []damage{
 // TestDamagedReplicaIsRepairedFromItsLeader truncates segments and damages index files of stopped nodes. The node must start,
 // serve, and copy its leader's bytes again. No acknowledged record may be lost.
 func TestDamagedReplicaIsRepairedFromItsLeader(t *testing.T) {
-	rng := random(t)
-	table := NewTable("round", "damage", "role", "ended by", "files", "whole again in", "bytes", "acknowledged", "lost", "verdict")
-	defer table.Print(os.Stdout)
+	rng := e2e.Random(t)
+	table := resultTable(t, "round", "damage", "role", "ended by", "files", "whole again in", "bytes", "acknowledged", "lost", "verdict")
 	const partitions = 3
-	c := start(t, 3, harness.Options{})
-	topic(t, c, "loop", partitions, "segment.bytes=1048576")
+	c := e2e.Start(t, 3, harness.Options{})
+	c.CreateTopic("loop", partitions, "segment.bytes=1048576")
 	var files []string
-	for round := range *rounds {
+	for round := range e2e.Rounds(1) {
 		for _, d := range damages {
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-			file := filepath.Join(t.TempDir(), "acked")
-			w, err := workload.StartWriter(workload.WriterOptions{Seeds: c.Bootstrap(), Topic: "loop", Tag: fmt.Sprintf("r%dc%d", round, len(files)),
-				File: file, Rate: 500, Size: 5000})
-			require.NoError(t, err)
+			w := c.StartWriterWith(workload.WriterOptions{Topic: "loop", Tag: fmt.Sprintf("r%dc%d", round, len(files)), Rate: 500, Size: 5000})
 			require.NoError(t, w.WaitAcked(ctx, 500+rng.IntN(500)))
 			require.NoError(t, w.Stop(30*time.Second))
 			require.Empty(t, w.Errors())
-			files = append(files, file)
+			files = append(files, w.File)
 			quiet := time.Now()
-			inSync(t, c, "loop")
+			c.AwaitInSync("loop")
 
 			p := rng.IntN(partitions)
 			victim := replicaOf(t, c, p, d.leader, rng)
@@ -80,7 +77,7 @@ func TestDamagedReplicaIsRepairedFromItsLeader(t *testing.T) {
 			by := "SIGTERM"
 			if d.killed {
 				by = "SIGKILL"
-				eventually(t, 2*quietFor, "a quiet checkpoint interval", func() bool { return time.Since(quiet) > quietFor })
+				require.NoError(t, harness.Sleep(ctx, quietFor-time.Since(quiet)))
 				require.NoError(t, c.Kill(down...))
 			} else {
 				for _, n := range down {
@@ -89,12 +86,11 @@ func TestDamagedReplicaIsRepairedFromItsLeader(t *testing.T) {
 			}
 			spoiled := d.do(t, rng, filepath.Join(victim.DataDir(), fmt.Sprintf("loop-%d", p)))
 			began := time.Now()
-			require.NoError(t, c.Start())
-			require.NoError(t, c.WaitReady(ctx, 30*time.Second))
-			inSync(t, c, "loop")
+			c.StartAll(30 * time.Second)
+			c.AwaitInSync("loop")
 			size := sameBytes(t, c, partitions)
 			took := time.Since(began)
-			v := verify(t, c, "loop", files...)
+			v := c.Verify("loop", files...)
 			table.Add(round, d.what, role, by, spoiled, took, size, v.Acknowledged, v.Lost, v.Verdict)
 			require.Equal(t, "ok", v.Verdict, "%+v", v)
 			cancel()
@@ -103,26 +99,27 @@ func TestDamagedReplicaIsRepairedFromItsLeader(t *testing.T) {
 }
 
 // replicaOf returns the leader of a partition, or one of its followers.
-func replicaOf(t *testing.T, c *harness.Cluster, p int, leader bool, rng *rand.Rand) *harness.Node {
+func replicaOf(t *testing.T, c *e2e.Cluster, p int, leader bool, rng *rand.Rand) *harness.Node {
 	t.Helper()
-	d := describe(t, c, "loop")[p]
+	d := c.Partitions("loop")[p]
 	if leader {
-		return c.Node(d.Leader)
+		return c.Node(int(d.Leader))
 	}
-	followers := slices.DeleteFunc(slices.Clone(d.Replicas), func(id int) bool { return id == d.Leader })
-	return c.Node(followers[rng.IntN(len(followers))])
+	followers := slices.DeleteFunc(slices.Clone(d.Replicas), func(id int32) bool { return id == d.Leader })
+	return c.Node(int(followers[rng.IntN(len(followers))]))
 }
 
 // sameBytes waits until the segments of every replica are equal to those of the leader, and returns their length.
-func sameBytes(t *testing.T, c *harness.Cluster, partitions int) (size int) {
+func sameBytes(t *testing.T, c *e2e.Cluster, partitions int) (size int) {
 	t.Helper()
 	for p := range partitions {
-		leader := c.Node(describe(t, c, "loop")[p].Leader)
+		leader := c.Leader("loop", p)
 		want := segments(t, leader, p)
 		size += len(want)
 		for _, n := range c.Nodes {
-			eventually(t, 15*time.Second, fmt.Sprintf("partition %d of node %d has the bytes of node %d", p, n.ID, leader.ID), func() bool {
-				return bytes.Equal(want, segments(t, n, p))
+			e2e.Await(t, 15*time.Second, fmt.Sprintf("partition %d of node %d has the bytes of node %d", p, n.ID, leader.ID), func() error {
+				got := segments(t, n, p)
+				return e2e.Check(bytes.Equal(want, got), len(got), "bytes of", len(want))
 			})
 		}
 	}

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/transport/client"
 )
 
@@ -25,8 +26,8 @@ import (
 func bundleOf(t *testing.T, args ...string) (files map[string]string, code int) {
 	t.Helper()
 	path := filepath.Join(t.TempDir(), "bundle.zip")
-	out, code := runBinary(t, append([]string{"debug", "bundle", path}, args...)...)
-	t.Log(out)
+	result := e2e.At(t).CLI(append([]string{"debug", "bundle", path}, args...)...)
+	t.Log(result.Output())
 	archive, err := zip.OpenReader(path)
 	require.NoError(t, err)
 	defer func() { _ = archive.Close() }()
@@ -36,12 +37,12 @@ func bundleOf(t *testing.T, args ...string) (files map[string]string, code int) 
 		require.NoError(t, err)
 		files[strings.TrimPrefix(f.Name, "cordwood-bundle/")] = string(text)
 	}
-	return files, code
+	return files, result.Code
 }
 
 func TestBundleOfAHealthyDefaultClusterIsComplete(t *testing.T) {
 	t.Parallel()
-	c := start(t, 3, harness.Options{})
+	c := e2e.Start(t, 3, harness.Options{})
 	n := c.Node(1)
 	requireComplete := func() map[string]string {
 		files, code := bundleOf(t, "-b", n.External, "--config", n.ConfigFile(), "--log", n.LogFile(), "--timeout", "30s")
@@ -50,9 +51,9 @@ func TestBundleOfAHealthyDefaultClusterIsComplete(t *testing.T) {
 	}
 	require.Contains(t, requireComplete()["cluster/acls.json"], `"disabled"`)
 
-	topic(t, c, "orders", 3)
-	cordwood(t, c, []int{0}, "produce", "orders", "--count", "3")
-	cordwood(t, c, []int{0}, "consume", "orders", "-g", "billing", "-n", "3")
+	c.CreateTopic("orders", 3)
+	c.CLI("produce", "orders", "--count", "3").RequireExit(0)
+	c.CLI("consume", "orders", "-g", "billing", "-n", "3").RequireExit(0)
 	require.Contains(t, requireComplete()["cluster/groups.json"], `"billing"`)
 }
 
@@ -75,13 +76,12 @@ func TestBundleHoldsNoSecretsOrRecords(t *testing.T) {
 	claims := encode([]byte(`{"sub":"PLANTED-claim"}`))
 	token := encode([]byte(`{"alg":"RS256","kid":"1"}`)) + "." + claims + ".PLANTEDsignature"
 	for mechanism, secret := range map[string]string{"OAUTHBEARER": token, "PLAIN": "PLANTED-wrong-password"} {
-		_, code := runBinary(t, "topic", "list", "-b", n1.More["tokens"], "--mechanism", mechanism, "--user", "admin",
-			"--password-file", secretFile(t, secret))
-		require.Equal(t, 6, code)
+		e2e.At(t, n1.More["tokens"]).CLI("topic", "list", "--mechanism", mechanism, "--user", "admin",
+			"--password-file", e2e.SecretFile(t, secret)).RequireExit(6)
 	}
-	inSync(t, c.Cluster, "orders")
-	cordwood(t, c.Cluster, []int{0}, "produce", "orders", "--count", "30", "--tag", "PLANTED-value", "-k", "PLANTED-key{n}",
-		"-H", "PLANTED-header=PLANTED")
+	c.AwaitInSync("orders")
+	c.CLI("produce", "orders", "--count", "30", "--tag", "PLANTED-value", "-k", "PLANTED-key{n}",
+		"-H", "PLANTED-header=PLANTED").RequireExit(0)
 	secrets := []string{"PLANTED", claims, encode([]byte(clinicPassword))}
 	for _, name := range []string{"node.key", "ca.key", "client.key"} {
 		key, err := os.ReadFile(c.file(name))
@@ -127,7 +127,7 @@ func TestBundleHoldsNoSecretsOrRecords(t *testing.T) {
 		}
 	}
 
-	cordwood(t, c.Cluster, []int{0}, "user", "add", "bob", "--new-password-file", c.file("password"))
+	c.CLI("user", "add", "bob", "--new-password-file", c.file("password")).RequireExit(0)
 	diagnosed(t, c.as("bob"), 8, "", "")
 	files, code = collect(c.as("bob")...)
 	require.Equal(t, 8, code)
@@ -135,7 +135,7 @@ func TestBundleHoldsNoSecretsOrRecords(t *testing.T) {
 	require.NotContains(t, fmt.Sprint(files), "orders", "ACLs apply")
 	require.NotContains(t, files, "nodes/1/settings.json")
 
-	cordwood(t, c.Cluster, []int{0}, "consume", "orders", "-g", "billing", "-n", "30")
+	c.CLI("consume", "orders", "-g", "billing", "-n", "30").RequireExit(0)
 	files, _ = collect(args...)
 	require.Contains(t, files["cluster/groups.json"], `"billing"`)
 	if !*doctorAll {

@@ -15,6 +15,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cordwood/integration/internal/e2e"
 )
 
 // TestKilledDemoLeavesNothingBehind kills a demo with SIGKILL while its nodes run. The next demo must remove the directories
@@ -23,7 +25,7 @@ func TestKilledDemoLeavesNothingBehind(t *testing.T) {
 	tmp := t.TempDir()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	first := exec.CommandContext(ctx, *binary, "demo")
+	first := exec.CommandContext(ctx, e2e.Binary(t), "demo")
 	first.Env = append(os.Environ(), "TMPDIR="+tmp)
 	out, err := first.StdoutPipe()
 	require.NoError(t, err)
@@ -40,7 +42,7 @@ func TestKilledDemoLeavesNothingBehind(t *testing.T) {
 	require.NoError(t, err)
 	require.Len(t, left, 1)
 
-	second := exec.CommandContext(ctx, *binary, "demo")
+	second := exec.CommandContext(ctx, e2e.Binary(t), "demo")
 	second.Env = first.Env
 	output, err := second.CombinedOutput()
 	require.NoError(t, err, "%s", output)
@@ -57,7 +59,7 @@ func TestDemoStaysForOtherPrograms(t *testing.T) {
 	tmp := t.TempDir()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	demo := exec.CommandContext(ctx, *binary, "demo", "--stay")
+	demo := exec.CommandContext(ctx, e2e.Binary(t), "demo", "--stay")
 	demo.Env = append(os.Environ(), "TMPDIR="+tmp)
 	out, err := demo.StdoutPipe()
 	require.NoError(t, err)
@@ -73,10 +75,8 @@ func TestDemoStaysForOtherPrograms(t *testing.T) {
 	}
 	require.NotEmpty(t, seeds, "%s", output)
 
-	c, err := kgo.NewClient(kgo.SeedBrokers(strings.Split(seeds, ",")...), kgo.AllowAutoTopicCreation(), kgo.ConsumerGroup("first"),
+	c := e2e.At(t, strings.Split(seeds, ",")...).Client(kgo.AllowAutoTopicCreation(), kgo.ConsumerGroup("first"),
 		kgo.ConsumeTopics("new"), kgo.DefaultProduceTopic("new"))
-	require.NoError(t, err)
-	defer c.Close()
 	require.NoError(t, c.ProduceSync(ctx, kgo.StringRecord("hello")).FirstErr())
 	var got []string
 	c.PollFetches(ctx).EachRecord(func(r *kgo.Record) { got = append(got, string(r.Value)) })
@@ -99,7 +99,7 @@ func TestCommandEndsWithItsParent(t *testing.T) {
 	child, leash, err := os.Pipe()
 	require.NoError(t, err)
 	defer leash.Close()
-	cmd := exec.CommandContext(ctx, *binary, "-b", "127.0.0.1:1", "--timeout", "50s", "cluster", "info", "--leash", "3")
+	cmd := exec.CommandContext(ctx, e2e.Binary(t), "-b", "127.0.0.1:1", "--timeout", "50s", "cluster", "info", "--leash", "3")
 	cmd.ExtraFiles = []*os.File{child}
 	stderr, err := cmd.StderrPipe()
 	require.NoError(t, err)

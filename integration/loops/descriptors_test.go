@@ -6,7 +6,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"os"
 	"testing"
 	"time"
 
@@ -14,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 )
 
 var (
@@ -25,22 +25,20 @@ var (
 // TestMorePartitionsThanFileDescriptors gives each node fewer file descriptors than it has partitions. Every partition must take
 // records, a killed node must come back, and no connection may be refused.
 func TestMorePartitionsThanFileDescriptors(t *testing.T) {
-	random(t)
-	table := NewTable("partitions", "descriptors", "created in", "written in", "ready again in", "written again in", "used")
-	defer table.Print(os.Stdout)
+	table := resultTable(t, "partitions", "descriptors", "created in", "written in", "ready again in", "written again in", "used")
 	limit := []string{"prlimit", fmt.Sprintf("--nofile=%d:%d", *fewDescriptors, *fewDescriptors)}
 	// The journal of dev_mode looks at every file at each rename, which takes most of the time with so many.
-	c := start(t, 3, harness.Options{Production: true, Command: func(int) []string { return limit }})
+	c := e2e.Start(t, 3, harness.Options{Production: true, Command: func(int) []string { return limit }})
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Minute)
 	defer cancel()
 
 	began := time.Now()
 	const perTopic = 1000 // a request creates at most so many within its time
 	for left, i := *manyPartitions, 0; left > 0; left, i = left-perTopic, i+1 {
-		topic(t, c, fmt.Sprintf("many-%d", i), min(left, perTopic))
+		c.CreateTopic(fmt.Sprintf("many-%d", i), min(left, perTopic))
 	}
 	created := time.Since(began)
-	mark := markLogs(t, c)
+	mark := c.MarkLogs()
 
 	first := writeToEach(t, ctx, c)
 	n := c.Nodes[1]
@@ -53,23 +51,22 @@ func TestMorePartitionsThanFileDescriptors(t *testing.T) {
 
 	used := 0.0
 	for _, n := range c.Nodes {
-		used = max(used, metricOf(t, n, "process_open_fds"))
+		used = max(used, e2e.Metric(t, n, "process_open_fds"))
 	}
 	table.Add(*manyPartitions, *fewDescriptors, created, first, back, second, used)
 	require.Less(t, used, float64(*fewDescriptors))
-	for _, l := range logsSince(t, c, mark) {
-		require.NotContains(t, l.raw, "too many open files")
+	for _, l := range c.LogsSince(mark) {
+		require.NotContains(t, l.Raw, "too many open files")
 	}
 }
 
 // writeToEach writes one record to each partition in turn, over several clients, and returns how long that took.
-func writeToEach(t *testing.T, ctx context.Context, c *harness.Cluster) time.Duration {
+func writeToEach(t *testing.T, ctx context.Context, c *e2e.Cluster) time.Duration {
 	t.Helper()
 	var clients []*kgo.Client
 	for range manyConnections {
-		client, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+		client := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()),
 			kgo.RecordDeliveryTimeout(2*time.Minute))
-		require.NoError(t, err)
 		defer client.Close()
 		clients = append(clients, client)
 	}

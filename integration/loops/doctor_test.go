@@ -5,12 +5,10 @@ package loops
 import (
 	"context"
 	"crypto/x509/pkix"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -21,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/transport/certs"
 	"cordwood/transport/client"
 )
@@ -30,7 +29,7 @@ var doctorAll = flag.Bool("doctor-all", false, "also plant the faults that need 
 // clinic is a production-like cluster in which faults are planted. Besides the default listener, whose clients are super users, it has
 // "secure" with TLS and SCRAM, and "mutual" with client certificates.
 type clinic struct {
-	*harness.Cluster
+	*e2e.Cluster
 	dir string // of certificates and passwords
 }
 
@@ -57,11 +56,10 @@ func newClinic(t *testing.T, more func(*harness.Options)) *clinic {
 	if more != nil {
 		more(&opt)
 	}
-	c.Cluster = prepare(t, 3, opt)
-	cordwood(t, c.Cluster, []int{0}, "cert", "dev", c.dir)
-	require.NoError(t, c.Start())
-	require.NoError(t, c.WaitReady(t.Context(), 2*time.Minute))
-	topic(t, c.Cluster, "orders", 3)
+	c.Cluster = e2e.Prepare(t, 3, opt)
+	c.CLI("cert", "dev", c.dir).RequireExit(0)
+	c.StartAll(2 * time.Minute)
+	c.CreateTopic("orders", 3)
 	return c
 }
 
@@ -80,21 +78,13 @@ type diagnosis struct {
 	text string
 }
 
-// doctorAt runs doctor with the addresses in args only: command would add those of all nodes.
+// doctorAt runs doctor with the addresses in args only.
 func doctorAt(t *testing.T, args ...string) (d diagnosis) {
 	t.Helper()
-	d.text, d.code = runBinary(t, append([]string{"doctor", "-o", "json"}, args...)...)
-	require.NoError(t, json.Unmarshal([]byte(d.text), &d), d.text)
+	result := e2e.At(t).CLI(append([]string{"doctor", "-o", "json"}, args...)...)
+	result.DecodeJSON(&d)
+	d.text, d.code = result.Stdout, result.Code
 	return d
-}
-
-func runBinary(t *testing.T, args ...string) (stdout string, code int) {
-	t.Helper()
-	cmd := exec.CommandContext(t.Context(), *binary, args...)
-	cmd.Stderr = t.Output()
-	out, err := cmd.Output()
-	require.NotNil(t, cmd.ProcessState, "%v", err)
-	return string(out), cmd.ProcessState.ExitCode()
 }
 
 func (d *diagnosis) kinds() (kinds []string) {
@@ -108,16 +98,9 @@ func (d *diagnosis) kinds() (kinds []string) {
 // diagnosed waits until doctor exits with code, reports exactly these kinds, and mentions text.
 func diagnosed(t *testing.T, args []string, code int, kinds, text string) (d diagnosis) {
 	t.Helper()
-	matched := false
-	defer func() {
-		if !matched {
-			t.Log(d.text)
-		}
-	}()
-	eventually(t, 90*time.Second, fmt.Sprintf("exit code %d with [%s] and %q", code, kinds, text), func() bool {
+	e2e.Await(t, 90*time.Second, fmt.Sprintf("exit code %d with [%s] and %q", code, kinds, text), func() error {
 		d = doctorAt(t, args...)
-		matched = d.code == code && strings.Join(d.kinds(), " ") == kinds && strings.Contains(d.text, text)
-		return matched
+		return e2e.Check(d.code == code && strings.Join(d.kinds(), " ") == kinds && strings.Contains(d.text, text), d.code, d.text)
 	})
 	for _, f := range d.Findings {
 		require.NotContains(t, []string{"", "follow the runbook"}, f.Fix, f.Kind)
@@ -176,7 +159,7 @@ func TestDoctorNamesPlantedFaults(t *testing.T) {
 	defer func() { t.Logf("%d faults", planted) }()
 
 	foreign := t.TempDir()
-	cordwood(t, c.Cluster, []int{0}, "cert", "dev", foreign)
+	c.CLI("cert", "dev", foreign).RequireExit(0)
 	free, err := harness.FreePorts(1)
 	require.NoError(t, err)
 	closed, unresolvable := fmt.Sprintf("127.0.0.1:%d", free[0]), "no..such..host:9092" // rejected without a DNS query
@@ -209,14 +192,14 @@ func TestDoctorNamesPlantedFaults(t *testing.T) {
 		{"message-size-conflict", "-c max.message.bytes=200000000", "max.message.bytes=200000000"},
 	} {
 		fault(f.kind, func(t *testing.T) {
-			cordwood(t, c.Cluster, []int{0}, append([]string{"topic", "create", f.kind, "-p", "3"}, strings.Fields(f.args)...)...)
+			c.For(t).CLI(append([]string{"topic", "create", f.kind, "-p", "3"}, strings.Fields(f.args)...)...).RequireExit(0)
 			diagnosed(t, admin, 10, f.kind, f.text)
 			diagnosed(t, append(c.as("admin"), "--ignore", f.kind), 0, "", f.text)
-			cordwood(t, c.Cluster, []int{0}, "topic", "delete", f.kind, "--yes")
+			c.For(t).CLI("topic", "delete", f.kind, "--yes").RequireExit(0)
 		})
 	}
 	t.Run("without ACLs nothing passes but connections", func(t *testing.T) {
-		cordwood(t, c.Cluster, []int{0}, "user", "add", "bob", "--new-password-file", c.file("password"))
+		c.For(t).CLI("user", "add", "bob", "--new-password-file", c.file("password")).RequireExit(0)
 		for _, check := range diagnosed(t, c.as("bob"), 8, "", "this requires Describe on the cluster").Checks {
 			require.Equal(t, check.Name == "connections", check.Status == client.StatusPassed, check.Name)
 		}
@@ -226,7 +209,7 @@ func TestDoctorNamesPlantedFaults(t *testing.T) {
 	}
 
 	advertise := `advertise: "` + n3.More["secure"] + `"`
-	other := start(t, 1, harness.Options{Production: true})
+	other := e2e.Start(t, 1, harness.Options{Production: true})
 	c.issue(t, "soon", time.Now().Add(72*time.Hour), "localhost")
 	c.issue(t, "misnamed", time.Now().AddDate(1, 0, 0), "n3.example.com")
 	const lastKey = "storage: {"
@@ -291,13 +274,12 @@ func TestDoctorNamesPlantedFaults(t *testing.T) {
 		diagnosed(t, append(c.as("admin"), "--ignore", "leader-skew,under-replicated"), 10, "disk-full", "node 3 refuses records")
 	})
 	fault("leader skew", func(t *testing.T) {
-		assigned(t, c.Cluster, "skewed", slices.Repeat([][]int{{1, 2, 3}}, 12))
+		c.For(t).CreateTopicOn("skewed", slices.Repeat([][]int32{{1, 2, 3}}, 12))
 		diagnosed(t, admin, 10, "leader-skew", "runbooks.md#leader-skew")
-		cordwood(t, c.Cluster, []int{0}, "topic", "delete", "skewed", "--yes")
+		c.For(t).CLI("topic", "delete", "skewed", "--yes").RequireExit(0)
 	})
 	fault("throttle", func(t *testing.T) {
-		adminClient := connect(t, c.Cluster)
-		defer adminClient.Close()
+		adminClient := c.For(t).Admin()
 		tool := reassignTool{t, t.Context(), adminClient.Client}
 		tool.topic("orders", kmsg.IncrementalAlterConfigOpSet, map[string]string{"leader.replication.throttled.replicas": "0:1"})
 		tool.node(1, kmsg.IncrementalAlterConfigOpSet, map[string]string{throttles[0]: "1000000"})
@@ -305,9 +287,9 @@ func TestDoctorNamesPlantedFaults(t *testing.T) {
 		tool.clear("orders", 1)
 	})
 	fault("drained", func(t *testing.T) {
-		cordwood(t, c.Cluster, []int{0}, "node", "drain", "3")
+		c.For(t).CLI("node", "drain", "3").RequireExit(0)
 		diagnosed(t, append(c.as("admin"), "--ignore", "leader-skew"), 10, "node-drained", "node 3 is drained")
-		cordwood(t, c.Cluster, []int{0}, "node", "drain", "3", "--cancel")
+		c.For(t).CLI("node", "drain", "3", "--cancel").RequireExit(0)
 	})
 	fault("node down", func(t *testing.T) {
 		require.NoError(t, n3.Kill())
@@ -330,18 +312,15 @@ func TestDoctorNamesPlantedFaults(t *testing.T) {
 
 // TestDoctorFollowsAnUpgrade checks a cluster of 02c3329 as far as it reports, and each stage of its upgrade.
 func TestDoctorFollowsAnUpgrade(t *testing.T) {
-	if !*doctorAll {
-		t.Skip("run make doctor")
-	}
-	c := start(t, 3, harness.Options{Production: true, Binary: releases[1].build(t)})
-	topic(t, c, "orders", 3)
+	c := e2e.Start(t, 3, harness.Options{Production: true, Binary: releases[1].build(t)})
+	c.CreateTopic("orders", 3)
 	args := []string{"-b", strings.Join(c.Bootstrap(), ",")}
 	diagnosed(t, args, 8, "", "earlier releases do not report this")
-	restartAs(t, c.Node(1), *binary)
+	c.RestartAs(c.Node(1), e2e.Binary(t))
 	diagnosed(t, args, 10, "versions-differ", "on node 1")
-	restartAs(t, c.Node(2), *binary)
-	restartAs(t, c.Node(3), *binary)
+	c.RestartAs(c.Node(2), e2e.Binary(t))
+	c.RestartAs(c.Node(3), e2e.Binary(t))
 	diagnosed(t, args, 10, "upgrade-pending", "cordwood cluster upgrade")
-	cordwood(t, c, []int{0}, "cluster", "upgrade")
+	c.CLI("cluster", "upgrade").RequireExit(0)
 	diagnosed(t, args, 0, "", `"ok"`)
 }

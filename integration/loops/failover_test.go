@@ -5,8 +5,6 @@ package loops
 import (
 	"context"
 	"fmt"
-	"os"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -15,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/torture/workload"
 	"cordwood/transport/client"
 )
@@ -32,20 +31,19 @@ var failoverKinds = []string{"leader", "follower", "controller", "leader and con
 // higher epoch for every partition that the killed node led, and the killed node is in no ISR. Meanwhile a writer with acks=all
 // writes to one partition, which the killed node led if it led any.
 func TestKilledLeaderIsReplacedInTime(t *testing.T) {
-	rng := random(t)
-	table := NewTable("round", "killed", "node", "partitions led", "replaced in", "no acknowledgement for")
-	defer table.Print(os.Stdout)
+	rng := e2e.Random(t)
+	table := resultTable(t, "round", "killed", "node", "partitions led", "replaced in", "no acknowledgement for")
 	took, gaps := map[string][]time.Duration{}, map[string][]time.Duration{}
-	c := start(t, 3, harness.Options{})
+	c := e2e.Start(t, 3, harness.Options{})
 	settled := time.Now()
-	topic(t, c, "loop", 3)
-	for round := range *rounds {
+	c.CreateTopic("loop", 3)
+	for round := range e2e.Rounds(1) {
 		for _, kind := range failoverKinds {
-			inSync(t, c, "loop")
+			c.AwaitInSync("loop")
 			f := armed(t, c, kind, rng.IntN(3))
 			victim := f.victim
 			w := f.writer(t, c)
-			eventually(t, 10*time.Second, "the controller has led for a while", func() bool { return time.Since(settled) > oneElection })
+			require.NoError(t, harness.Sleep(t.Context(), oneElection-time.Since(settled)))
 			began := time.Now()
 			require.NoError(t, victim.Kill())
 			f.await(t)
@@ -64,20 +62,18 @@ func TestKilledLeaderIsReplacedInTime(t *testing.T) {
 		}
 	}
 	for _, kind := range failoverKinds {
-		fmt.Printf("replaced, %s killed: %s; no acknowledgement: %s\n", kind, Spread(took[kind]), Spread(gaps[kind]))
+		t.Logf("replaced, %s killed: %s; no acknowledgement: %s", kind, Spread(took[kind]), Spread(gaps[kind]))
 	}
 }
 
 // writer starts a writer to a partition that the victim leads, or to the first one.
-func (f *failover) writer(t *testing.T, c *harness.Cluster) *workload.Writer {
+func (f *failover) writer(t *testing.T, c *e2e.Cluster) *workload.Writer {
 	t.Helper()
 	var p int32
 	for led := range f.led {
 		p = int32(led)
 	}
-	w, err := workload.StartWriter(workload.WriterOptions{Seeds: c.Bootstrap(), Topic: "loop", Tag: "failover",
-		File: filepath.Join(t.TempDir(), "acked"), Rate: 500, Size: 200, Partition: &p})
-	require.NoError(t, err)
+	w := c.StartWriterWith(workload.WriterOptions{Topic: "loop", Tag: "failover", Rate: 500, Partition: &p})
 	acked(t, w)
 	return w
 }
@@ -92,30 +88,30 @@ func acked(t *testing.T, w *workload.Writer) {
 
 // candidate returns the node to fail, starting the search at partition p. It first waits until the preferred replicas lead, so
 // that with three partitions every node leads one.
-func candidate(t *testing.T, c *harness.Cluster, kind string, p int) (n *harness.Node) {
+func candidate(t *testing.T, c *e2e.Cluster, kind string, p int) (n *harness.Node) {
 	t.Helper()
-	eventually(t, 30*time.Second, "a node that is "+kind, func() bool {
-		controller := info(t, c).Controller
-		partitions := describe(t, c, "loop")
+	e2e.Await(t, 30*time.Second, "a node that is "+kind, func() error {
+		controller := int32(c.Info().Controller)
+		partitions := c.Partitions("loop")
 		for i := range partitions {
 			d := partitions[(p+i)%len(partitions)]
 			switch {
 			case kind == "controller":
-				n = c.Node(controller)
+				n = c.Node(int(controller))
 			case kind == "leader" && d.Leader != controller, kind == "leader and controller" && d.Leader == controller:
-				n = c.Node(d.Leader)
+				n = c.Node(int(d.Leader))
 			case kind == "follower":
 				for _, r := range d.Replicas {
 					if r != d.Leader && r != controller {
-						n = c.Node(r)
+						n = c.Node(int(r))
 					}
 				}
 			}
 			if n != nil {
-				return true
+				return nil
 			}
 		}
-		return false
+		return fmt.Errorf("controller %d, partitions %+v", controller, partitions)
 	})
 	return n
 }
@@ -137,20 +133,20 @@ type observer struct {
 
 // armed picks a victim that leads something. A node that was cut off a moment ago may still report a leadership that it has
 // lost, so the nodes that stay have to agree.
-func armed(t *testing.T, c *harness.Cluster, kind string, p int) (f *failover) {
+func armed(t *testing.T, c *e2e.Cluster, kind string, p int) (f *failover) {
 	t.Helper()
-	eventually(t, 30*time.Second, "a node that is "+kind+" in the others' images", func() bool {
+	e2e.Await(t, 30*time.Second, "a node that is "+kind+" in the others' images", func() error {
 		f = newFailover(t, c, candidate(t, c, kind, p))
 		if f.member && (len(f.led) > 0 || !strings.HasPrefix(kind, "leader")) {
-			return true
+			return nil
 		}
 		f.close()
-		return false
+		return fmt.Errorf("node %d leads %v; in every ISR: %t", f.victim.ID, f.led, f.member)
 	})
 	return f
 }
 
-func newFailover(t *testing.T, c *harness.Cluster, victim *harness.Node) *failover {
+func newFailover(t *testing.T, c *e2e.Cluster, victim *harness.Node) *failover {
 	t.Helper()
 	f := &failover{victim: victim, led: map[int]int{}, all: map[int]int{}}
 	for _, n := range c.Nodes {
@@ -186,7 +182,7 @@ func (f *failover) close() {
 
 // fetchView returns the topic's partitions as this node's clients see them.
 func (e *observer) fetchView(ctx context.Context) ([]client.Partition, error) {
-	ctx, cancel := context.WithTimeout(ctx, viewTimeout)
+	ctx, cancel := context.WithTimeout(ctx, e2e.ViewTimeout)
 	defer cancel()
 	return e.conn.Partitions(ctx, "loop")
 }
@@ -225,12 +221,13 @@ func (f *failover) awaitRejoined(t *testing.T) {
 	require.NoError(t, err)
 	defer conn.Close()
 	victim := observer{f.victim, conn}
-	eventually(t, 30*time.Second, "the node that was cut off has new metadata", func() bool {
+	e2e.Await(t, 30*time.Second, "the node that was cut off has new metadata", func() error {
 		seen, err := victim.fetchView(t.Context())
-		return err == nil && !slices.ContainsFunc(seen, func(p client.Partition) bool {
+		stale := slices.ContainsFunc(seen, func(p client.Partition) bool {
 			epoch, led := f.led[int(p.Number)]
 			return led && int(p.LeaderEpoch) <= epoch
 		})
+		return e2e.Check(err == nil && !stale, seen, err)
 	})
 }
 

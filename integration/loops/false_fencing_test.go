@@ -14,8 +14,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/cluster/logmsg"
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/logstore/vfs"
+	"cordwood/transport/client"
 )
 
 const reelectionTimeout = 2 * time.Second // after it is back
@@ -24,50 +27,48 @@ const reelectionTimeout = 2 * time.Second // after it is back
 // pauses the leader until it is fenced. Only the leader is known to have every record. It must lead again as soon as it is
 // back, without a loss and without a loss event.
 func TestLeaderFencedByMistakeLeadsAgain(t *testing.T) {
-	rng := random(t)
-	table := NewTable("round", "leader", "fences", "unsynced bytes", "stood still for", "leads again in", "epochs", "acknowledged", "lost",
-		"verdict")
-	defer table.Print(os.Stdout)
+	rng := e2e.Random(t)
+	table := resultTable(t, "round", "leader", "fences", "unsynced bytes", "stood still for", "leads again in", "epochs",
+		"acknowledged", "lost", "verdict")
 	var all []time.Duration
-	for round := range *rounds {
+	for round := range e2e.Rounds(1) {
 		mode, how := vfs.CrashLose, "all gone"
 		if round%2 == 1 {
 			mode, how = vfs.CrashTear, "torn"
 		}
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-		c := start(t, 3, harness.Options{ClusterSettings: []string{shortSession}})
-		topic(t, c, "loop", 1, "commit.rule=quorum")
-		inSync(t, c, "loop")
-		w := write(t, c, "loop", fmt.Sprintf("r%d", round), 300)
+		c := e2e.Start(t, 3, harness.Options{ClusterSettings: []string{shortSession}})
+		c.CreateTopic("loop", 1, "commit.rule=quorum")
+		c.AwaitInSync("loop")
+		w := c.StartWriter("loop", fmt.Sprintf("r%d", round), 300)
 		require.NoError(t, w.WaitAcked(ctx, 200))
-		mark := markLogs(t, c)
-		first := describe(t, c, "loop")[0]
-		leader := c.Node(first.Leader)
+		mark := c.MarkLogs()
+		leader := c.Leader("loop", 0)
 		for fence := range 2 {
 			s := falseFencingRound{c: c, leader: leader}
 			s.run(t, ctx, mode, rng.Uint64())
 			all = append(all, s.took)
-			inSync(t, c, "loop")
-			allTrusted(t, c, "loop")
+			c.AwaitInSync("loop")
+			c.AwaitCertified("loop")
 			require.NoError(t, w.WaitAcked(ctx, 100))
 			table.Add(round, leader.ID, fence+1, how, s.still, s.took, fmt.Sprintf("%d to %d", s.from, s.to), w.Acked(), "", "")
 			require.LessOrEqual(t, s.took, reelectionTimeout)
 		}
-		v := stopped(t, c, "loop", w)
+		v := c.StopAndVerify("loop", w)
 		table.Add(round, leader.ID, "all", how, "", "", "", v.Acknowledged, v.Lost, v.Verdict)
 		require.Equal(t, "ok", v.Verdict, "%+v", v)
-		lines := logsSince(t, c, mark)
-		require.Empty(t, events(lines, "DataLossPossible"))
-		require.Empty(t, events(lines, "PartitionOfflineUnsafe"), "its last leader has everything")
+		lines := c.LogsSince(mark)
+		require.Empty(t, e2e.Events(lines, "DataLossPossible"))
+		require.Empty(t, e2e.Events(lines, "PartitionOfflineUnsafe"), "its last leader has everything")
 		cancel()
 		require.NoError(t, c.Close())
 	}
-	fmt.Printf("leads again after a mistaken fence: %s\n", Spread(all))
+	t.Logf("leads again after a mistaken fence: %s", Spread(all))
 }
 
 // falseFencingRound is one round.
 type falseFencingRound struct {
-	c      *harness.Cluster
+	c      *e2e.Cluster
 	leader *harness.Node
 
 	still, took time.Duration
@@ -76,9 +77,9 @@ type falseFencingRound struct {
 
 func (s *falseFencingRound) run(t *testing.T, ctx context.Context, mode vfs.CrashMode, seed uint64) {
 	t.Helper()
-	before, err := fetchView(ctx, s.leader, "loop")
+	before, err := e2e.FetchPartitions(ctx, s.leader, "loop")
 	require.NoError(t, err)
-	require.Equal(t, s.leader.ID, before[0].leader)
+	require.Equal(t, s.leader.ID, int(before[0].Leader))
 	s.from = int(before[0].LeaderEpoch)
 	var followers []*harness.Node
 	for _, n := range s.c.Nodes {
@@ -96,17 +97,17 @@ func (s *falseFencingRound) run(t *testing.T, ctx context.Context, mode vfs.Cras
 	for _, n := range followers {
 		require.NoError(t, n.Start())
 	}
-	fenced(t, followers[0], s.leader, 30*time.Second)
+	e2e.AwaitFenced(t, followers[0], s.leader, 30*time.Second)
 	for _, n := range followers {
 		require.NoError(t, n.WaitReady(ctx))
-		unfenced(t, followers[0], n, 30*time.Second)
+		e2e.AwaitUnfenced(t, followers[0], n, 30*time.Second)
 	}
-	waitPartitions(t, followers[0], "loop", 10*time.Second, "nobody leads", func(v partitionView) bool { return v.leader < 0 })
+	e2e.AwaitPartitions(t, followers[0], "loop", 10*time.Second, "nobody leads", func(v client.Partition) bool { return v.Leader < 0 })
 	s.still = time.Since(stood)
 	came := time.Now()
 	require.NoError(t, s.leader.Resume())
-	after := waitPartitions(t, followers[0], "loop", 20*time.Second, "led by the same node",
-		func(v partitionView) bool { return v.leader == s.leader.ID })
+	after := e2e.AwaitPartitions(t, followers[0], "loop", 20*time.Second, "led by the same node",
+		func(v client.Partition) bool { return int(v.Leader) == s.leader.ID })
 	s.took, s.to = time.Since(came), int(after[0].LeaderEpoch)
 	require.Greater(t, s.to, s.from)
 }
@@ -115,26 +116,25 @@ func (s *falseFencingRound) run(t *testing.T, ctx context.Context, mode vfs.Cras
 // file, committing the registration, and what follows. No such start may have lost anything, so every partition must keep a
 // replica that is trusted to have every record.
 func TestKillsDuringRegistrationKeepTrust(t *testing.T) {
-	rng := random(t)
-	table := NewTable("round", "topics", "kills", "before it registered", "after", "led again in", "acknowledged", "lost", "verdict")
-	defer table.Print(os.Stdout)
+	rng := e2e.Random(t)
+	table := resultTable(t, "round", "topics", "kills", "before it registered", "after", "led again in", "acknowledged", "lost", "verdict")
 	const kills = 6 // per round
-	c := start(t, 3, harness.Options{})
+	c := e2e.Start(t, 3, harness.Options{})
 	files := map[string][]string{}
 	for _, k := range commitKinds {
-		topic(t, c, k.name(), 1, k.settings()...)
-		inSync(t, c, k.name())
+		c.CreateTopic(k.name(), 1, k.settings()...)
+		c.AwaitInSync(k.name())
 	}
-	for round := range *rounds {
+	for round := range e2e.Rounds(1) {
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 		for _, k := range commitKinds {
-			w := write(t, c, k.name(), fmt.Sprintf("r%d-%s", round, k.name()), 300)
+			w := c.StartWriter(k.name(), fmt.Sprintf("r%d-%s", round, k.name()), 300)
 			require.NoError(t, w.WaitAcked(ctx, 50+rng.IntN(100)))
 			require.NoError(t, w.Stop(30*time.Second))
 			require.Empty(t, w.Errors())
 			files[k.name()] = append(files[k.name()], w.File)
 		}
-		mark := markLogs(t, c)
+		mark := c.MarkLogs()
 		require.NoError(t, c.Kill())
 		early, late := 0, 0
 		for range kills {
@@ -142,23 +142,22 @@ func TestKillsDuringRegistrationKeepTrust(t *testing.T) {
 			early, late = early+e, late+l
 		}
 		began := time.Now()
-		require.NoError(t, c.Start())
-		require.NoError(t, c.WaitReady(ctx, 60*time.Second))
+		c.StartAll(60 * time.Second)
 		for _, k := range commitKinds {
-			inSync(t, c, k.name())
+			c.AwaitInSync(k.name())
 		}
 		took := time.Since(began)
-		lines := logsSince(t, c, mark)
-		require.Empty(t, events(lines, "PartitionOfflineUnsafe"), "a kill is no power cut")
-		require.Empty(t, events(lines, "DataLossPossible"))
+		lines := c.LogsSince(mark)
+		require.Empty(t, e2e.Events(lines, "PartitionOfflineUnsafe"), "a kill is no power cut")
+		require.Empty(t, e2e.Events(lines, "DataLossPossible"))
 		for _, l := range lines {
-			if l.Kind == "BrokerRegistered" || l.Msg == registered {
-				require.NotContains(t, l.raw, "lossy", "a kill is no power cut")
+			if l.Kind == "BrokerRegistered" || l.Msg == logmsg.Registered {
+				require.NotContains(t, l.Raw, "lossy", "a kill is no power cut")
 			}
 		}
 		acked, lost, verdict := 0, 0, "ok"
 		for _, k := range commitKinds {
-			v := verify(t, c, k.name(), files[k.name()]...)
+			v := c.Verify(k.name(), files[k.name()]...)
 			acked, lost = acked+v.Acknowledged, lost+v.Lost
 			if v.Verdict != "ok" {
 				verdict = v.Verdict
@@ -172,15 +171,15 @@ func TestKillsDuringRegistrationKeepTrust(t *testing.T) {
 
 // killAroundRegistration starts all nodes and kills each one either shortly after it opened its data directory, when it begins
 // to register, or after it was registered. It counts both kinds.
-func killAroundRegistration(t *testing.T, c *harness.Cluster, rng *rand.Rand) (early, late int) {
+func killAroundRegistration(t *testing.T, c *e2e.Cluster, rng *rand.Rand) (early, late int) {
 	t.Helper()
-	mark := markLogs(t, c)
+	mark := c.MarkLogs()
 	after := make([]string, len(c.Nodes))
 	delay := make([]time.Duration, len(c.Nodes))
 	for i := range c.Nodes {
-		after[i] = dataOpened
+		after[i] = logmsg.DataOpened
 		if rng.IntN(2) == 0 {
-			after[i] = registered
+			after[i] = logmsg.Registered
 		}
 		delay[i] = time.Duration(rng.IntN(30)) * time.Millisecond
 	}
@@ -193,7 +192,7 @@ func killAroundRegistration(t *testing.T, c *harness.Cluster, rng *rand.Rand) (e
 	wg.Wait()
 	for i, n := range c.Nodes {
 		require.NoError(t, errs[i])
-		if lineAfter(n, mark[n], registered) {
+		if lineAfter(n, mark[n], logmsg.Registered) {
 			late++
 		} else {
 			early++

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 )
 
 func rackOf(node int) string { return fmt.Sprint("rack", node) }
@@ -43,38 +44,33 @@ func (r *rackConsumer) roundTrip() {
 
 func followerBytes(t *testing.T, n *harness.Node) float64 {
 	t.Helper()
-	v, ok, err := n.Metric(t.Context(), "cordwood_follower_read_bytes_total")
-	require.NoError(t, err)
-	require.True(t, ok)
-	return v
+	return e2e.Metric(t, n, "cordwood_follower_read_bytes_total")
 }
 
 // TestConsumersReadFromTheirRack: a consumer moves to the follower in its rack, back to the leader while that follower is cut off or
 // stopped, and to the follower again. It gets every record once and in order.
 func TestConsumersReadFromTheirRack(t *testing.T) {
-	c := start(t, 3, harness.Options{Rack: rackOf, Settings: "replication: { replica_selector: rack }", Edges: &harness.EdgeOptions{}})
+	c := e2e.Start(t, 3, harness.Options{Rack: rackOf, Settings: "replication: { replica_selector: rack }", Edges: &harness.EdgeOptions{}})
 	followers := slices.Clone(c.Nodes)
 	for _, rule := range bothRules {
-		topic(t, c, rule, 1, "commit.rule="+rule)
-		inSync(t, c, rule)
-		leader := describe(t, c, rule)[0].Leader
-		followers = slices.DeleteFunc(followers, func(n *harness.Node) bool { return n.ID == leader })
+		c.CreateTopic(rule, 1, "commit.rule="+rule)
+		c.AwaitInSync(rule)
+		leader := c.Leader(rule, 0)
+		followers = slices.DeleteFunc(followers, func(n *harness.Node) bool { return n == leader })
 	}
 	near := followers[0]
 	others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *harness.Node) bool { return n == near })
 	var consumers []*rackConsumer
 	for _, rule := range bothRules {
-		client, err := kgo.NewClient(kgo.SeedBrokers(others[0].External), kgo.ConsumeTopics(rule), kgo.Rack(rackOf(near.ID)))
-		require.NoError(t, err)
-		t.Cleanup(client.Close)
+		client := e2e.At(t, others[0].External).Client(kgo.ConsumeTopics(rule), kgo.Rack(rackOf(near.ID)))
 		consumers = append(consumers, &rackConsumer{t: t, topic: rule, client: client})
 	}
 	servedByFollower := func() {
 		for _, r := range consumers {
 			before := followerBytes(t, near)
-			eventually(t, time.Minute, "the follower serves "+r.topic, func() bool {
+			e2e.Await(t, time.Minute, "the follower serves "+r.topic, func() error {
 				r.roundTrip()
-				return followerBytes(t, near) > before
+				return e2e.Check(followerBytes(t, near) > before, "no bytes served")
 			})
 		}
 	}
@@ -98,10 +94,10 @@ func TestConsumersReadFromTheirRack(t *testing.T) {
 	for i := range want {
 		want[i] = strconv.Itoa(i)
 	}
-	eventually(t, time.Minute, "the follower serves the command line", func() bool {
-		out := cordwood(t, c, []int{0}, "consume", r.topic, "--rack", rackOf(near.ID), "-e")
+	e2e.Await(t, time.Minute, "the follower serves the command line", func() error {
+		out := c.CLI("consume", r.topic, "--rack", rackOf(near.ID), "-e").RequireExit(0).Stdout
 		require.Equal(t, want, strings.Fields(out))
-		return followerBytes(t, near) > before
+		return e2e.Check(followerBytes(t, near) > before, "no bytes served")
 	})
 
 	require.NoError(t, near.Stop(time.Minute))

@@ -20,6 +20,7 @@ import (
 
 	"cordwood/fsm/group"
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/transport/client"
 )
 
@@ -37,7 +38,7 @@ type app struct {
 var errDead = errors.New("the program has died")
 
 // startApp starts a member of a group. It allows rebalances only between two polls, as Java clients do.
-func startApp(t *testing.T, c *harness.Cluster, id string, opts ...kgo.Opt) *app {
+func startApp(t *testing.T, c *e2e.Cluster, id string, opts ...kgo.Opt) *app {
 	t.Helper()
 	p := &app{}
 	var err error
@@ -102,9 +103,9 @@ func (p *app) die() {
 }
 
 // why is empty if there is no such group yet.
-func why(t *testing.T, c *harness.Cluster, name string) (w client.Why) {
+func why(t *testing.T, c *e2e.Cluster, name string) (w client.Why) {
 	t.Helper()
-	if out := cordwood(t, c, []int{0, 4}, "group", "why", name, "-o", "json"); out != "" {
+	if out := c.CLI("group", "why", name, "-o", "json").RequireExit(0, 4).Stdout; out != "" {
 		require.NoError(t, json.Unmarshal([]byte(out), &w), out)
 	}
 	return w
@@ -113,20 +114,20 @@ func why(t *testing.T, c *harness.Cluster, name string) (w client.Why) {
 // TestGroupWhyNamesTheCause makes a group stand still or rebalance in each way that operators meet, and asks why. Clients speak the classic
 // protocol with each kind of rebalance, and the new one.
 func TestGroupWhyNamesTheCause(t *testing.T) {
-	c := start(t, 3, harness.Options{
+	c := e2e.Start(t, 3, harness.Options{
 		Settings: "groups: { initial_rebalance_delay: 100ms, session_timeout_min: 1s, consumer_session_timeout: 4s }",
 	})
 	for name, balancer := range map[string]kgo.Opt{
 		"eager": kgo.Balancers(kgo.RangeBalancer()), "cooperative": kgo.Balancers(kgo.CooperativeStickyBalancer()),
 		"consumer": kgo.ServerSideBalancer(),
 	} {
-		t.Run(name, func(t *testing.T) { (&whyLoop{T: t, c: c, group: name, balancer: balancer}).run() })
+		t.Run(name, func(t *testing.T) { (&whyLoop{T: t, c: c.For(t), group: name, balancer: balancer}).run() })
 	}
 }
 
 type whyLoop struct {
 	*testing.T
-	c        *harness.Cluster
+	c        *e2e.Cluster
 	group    string
 	balancer kgo.Opt
 	since    int64 // when the last rebalance began that was looked at
@@ -139,22 +140,16 @@ func (l *whyLoop) member(id string, opts ...kgo.Opt) *app {
 
 func (l *whyLoop) produce(n int) {
 	l.Helper()
-	cordwood(l.T, l.c, []int{0}, "produce", l.group, "--count", fmt.Sprint(n), "--acks", "all", "-k", "{n}", "-q")
+	l.c.CLI("produce", l.group, "--count", fmt.Sprint(n), "--acks", "all", "-k", "{n}", "-q").RequireExit(0)
 }
 
 // sees waits until the command returns the expected output.
 func (l *whyLoop) sees(what string, f func(*client.Why) bool) (w client.Why) {
 	l.Helper()
-	timer := time.NewTimer(60 * time.Second)
-	defer timer.Stop()
-	for w = why(l.T, l.c, l.group); !f(&w); w = why(l.T, l.c, l.group) {
-		select {
-		case <-timer.C:
-			output, _ := try(l.T, l.c, "group", "why", l.group)
-			require.FailNow(l.T, "no answer that tells of "+what, output)
-		case <-time.After(50 * time.Millisecond):
-		}
-	}
+	e2e.Await(l.T, time.Minute, what, func() error {
+		w = why(l.T, l.c, l.group)
+		return e2e.Check(f(&w), w)
+	})
 	l.Logf("%s: %s", what, w.Answer)
 	return w
 }
@@ -177,8 +172,8 @@ func (l *whyLoop) rebalanced(reason, app string) (by group.Who, r group.Rebalanc
 }
 
 func (l *whyLoop) run() {
-	topic(l.T, l.c, l.group, 4)
-	topic(l.T, l.c, l.group+"-more", 2)
+	l.c.CreateTopic(l.group, 4)
+	l.c.CreateTopic(l.group+"-more", 2)
 	first := l.member("app-1")
 	l.rebalanced("a member joined", "app-1")
 	second := l.member("app-2")
@@ -187,7 +182,7 @@ func (l *whyLoop) run() {
 	l.sees("no unread records", func(w *client.Why) bool { return strings.Contains(w.Answer, "it has no lag") })
 	second.AddConsumeTopics(l.group + "-more")
 	l.rebalanced("a member changed what it reads", "app-2")
-	cordwood(l.T, l.c, []int{0}, "topic", "add-partitions", l.group, "--to", "6")
+	l.c.CLI("topic", "add-partitions", l.group, "--to", "6").RequireExit(0)
 	l.rebalanced("its topics changed", "")
 	l.stopsPolling(first)
 	l.dies(second)
@@ -236,8 +231,7 @@ func (l *whyLoop) isReplaced() {
 // leavesForAWhile tells the coordinator that a static member will come back. franz-go does so without the instance id, and
 // is refused.
 func (l *whyLoop) leavesForAWhile(id, instance string) {
-	to, err := kgo.NewClient(kgo.SeedBrokers(l.c.Bootstrap()...))
-	require.NoError(l, err)
+	to := l.c.Client()
 	defer to.Close()
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	req.Group, req.MemberID, req.InstanceID, req.MemberEpoch = l.group, id, &instance, -2
@@ -253,8 +247,7 @@ func (l *whyLoop) coordinatorMoves() {
 	require.NoError(l, old.Kill())
 	after := l.sees("a new coordinator", func(w *client.Why) bool { return w.Coordinator != before.Coordinator })
 	require.Greater(l, after.Since, before.Now)
-	require.Contains(l, cordwood(l.T, l.c, []int{0}, "group", "why", l.group),
+	require.Contains(l, l.c.CLI("group", "why", l.group).RequireExit(0).Stdout,
 		fmt.Sprintf("Node %d has coordinated the group for", after.Coordinator))
-	require.NoError(l, old.Start())
-	require.NoError(l, l.c.WaitReady(l.Context(), 30*time.Second))
+	l.c.StartAll(30 * time.Second)
 }

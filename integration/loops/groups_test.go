@@ -3,7 +3,7 @@
 package loops
 
 import (
-	"encoding/json"
+	"fmt"
 	"slices"
 	"strconv"
 	"strings"
@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 )
 
 // lagOf is what `cordwood group describe` reports for a group.
@@ -23,17 +24,16 @@ type lagOf struct {
 
 type partitionLag struct{ LogEnd, Lag int64 }
 
-func lag(t *testing.T, c *harness.Cluster, group string) lagOf {
+func lag(t *testing.T, c *e2e.Cluster, group string) lagOf {
 	t.Helper()
-	out := cordwood(t, c, []int{0}, "group", "describe", group, "-o", "json")
 	var v struct{ Groups []lagOf }
-	require.NoError(t, json.Unmarshal([]byte(out), &v), out)
+	c.CLI("group", "describe", group, "-o", "json").RequireExit(0).DecodeJSON(&v)
 	require.Len(t, v.Groups, 1)
 	return v.Groups[0]
 }
 
 // measuredLag adds up the lag of a group in the metrics of all nodes. reports counts the nodes that report it.
-func measuredLag(t *testing.T, c *harness.Cluster, group string) (records float64, reports int) {
+func measuredLag(t *testing.T, c *e2e.Cluster, group string) (records float64, reports int) {
 	t.Helper()
 	for _, n := range c.Answering() {
 		b, err := n.Get(t.Context(), "/metrics")
@@ -52,36 +52,36 @@ func measuredLag(t *testing.T, c *harness.Cluster, group string) (records float6
 // TestGroupHasNoLagBehindMarkers lets leaders write markers behind a group that has read everything: markers take offsets, but nobody
 // reads them. Then it kills a node. Only the group's coordinator reports its lag, whoever leads the partitions.
 func TestGroupHasNoLagBehindMarkers(t *testing.T) {
-	c := start(t, 3, harness.Options{})
-	topic(t, c, "orders", 6, "commit.rule=isr")
-	cordwood(t, c, []int{0}, "produce", "orders", "--count", "600", "--acks", "all", "-k", "{n}")
-	read := strings.Count(cordwood(t, c, []int{0}, "consume", "orders", "-g", "billing", "-e"), "\n")
+	c := e2e.Start(t, 3, harness.Options{})
+	c.CreateTopic("orders", 6, "commit.rule=isr")
+	c.CLI("produce", "orders", "--count", "600", "--acks", "all", "-k", "{n}").RequireExit(0)
+	read := strings.Count(c.CLI("consume", "orders", "-g", "billing", "-e").RequireExit(0).Stdout, "\n")
 	require.Equal(t, 600, read)
 	before := lag(t, c, "billing")
 	require.Zero(t, before.Lag)
 	require.Len(t, before.Partitions, 6)
 
-	cordwood(t, c, []int{0}, "topic", "alter", "orders", "--commit", "quorum") // each leader marks where the new rule begins
-	eventually(t, 30*time.Second, "a marker in every partition", func() bool {
+	c.CLI("topic", "alter", "orders", "--commit", "quorum").RequireExit(0) // each leader marks where the new rule begins
+	e2e.Await(t, 30*time.Second, "a marker in every partition", func() error {
 		now := lag(t, c, "billing")
 		require.Zero(t, now.Lag)
 		for i, p := range now.Partitions {
 			if p.LogEnd == before.Partitions[i].LogEnd {
-				return false
+				return fmt.Errorf("partition %d still ends at %d", i, p.LogEnd)
 			}
 		}
-		return true
+		return nil
 	})
 
 	require.NoError(t, c.Nodes[0].Kill())
-	eventually(t, 30*time.Second, "the lag of all partitions", func() bool {
+	e2e.Await(t, 30*time.Second, "the lag of all partitions", func() error {
 		now := lag(t, c, "billing") // answers all the time, also when the coordinator was killed
-		return !slices.ContainsFunc(now.Partitions, func(p partitionLag) bool { return p.Lag != 0 })
+		return e2e.Check(!slices.ContainsFunc(now.Partitions, func(p partitionLag) bool { return p.Lag != 0 }), now)
 	})
-	cordwood(t, c, []int{0}, "produce", "orders", "--count", "60", "--acks", "all", "-k", "{n}")
-	eventually(t, 30*time.Second, "the lag in the metrics", func() bool {
+	c.CLI("produce", "orders", "--count", "60", "--acks", "all", "-k", "{n}").RequireExit(0)
+	e2e.Await(t, 30*time.Second, "the lag in the metrics", func() error {
 		records, reports := measuredLag(t, c, "billing")
 		require.LessOrEqual(t, reports, 1)
-		return records == 60
+		return e2e.Check(records == 60, records)
 	})
 }

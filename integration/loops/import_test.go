@@ -19,6 +19,7 @@ import (
 	"cordwood/fsm/metadata"
 	"cordwood/fsm/partition"
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/logstore/record"
 	"cordwood/transport/dialect"
 )
@@ -75,11 +76,11 @@ func (i *rawImporter) alter(epoch int32, kind kmsg.ConfigResourceType, value str
 
 func TestImportRequests(t *testing.T) {
 	t.Parallel()
-	c := start(t, 1, withSASL(t))
-	seeds, ctx := c.Bootstrap(), t.Context()
-	k := kafkaClient(t, seeds)
+	c := e2e.Start(t, 1, e2e.WithSASL(t))
+	ctx := t.Context()
+	k := c.ManualClient()
 	admin, i := kadm.NewClient(k), &rawImporter{t: t, node: k.SeedBrokers()[0]}
-	cli(t, seeds, 0, "cluster config message.max.bytes=60 log.message.timestamp.before.max.ms=1000")
+	c.CLIf("cluster config message.max.bytes=60 log.message.timestamp.before.max.ms=1000").RequireExit(0)
 	require.NoError(t, i.create())
 	fails := func(want error) func(int64, error) {
 		return func(_ int64, err error) {
@@ -105,9 +106,9 @@ func TestImportRequests(t *testing.T) {
 	fails(kerr.InvalidRecord)(i.append(1, far, one(far+1, "gap")))
 	fails(kerr.CorruptMessage)(i.append(1, far, one(far, "truncated")[:70]))
 	require.NoError(t, i.change(1, false))
-	eventually(t, time.Minute, "the leader applies the claim", func() bool {
+	e2e.Await(t, time.Minute, "the leader applies the claim", func() error {
 		_, err := i.append(2, far)
-		return err == nil
+		return err
 	})
 	fails(kerr.ProducerFenced)(i.append(1, far, one(far, "fenced")))
 	fails(nil)(i.append(2, far, one(far, "last"), open))
@@ -115,11 +116,11 @@ func TestImportRequests(t *testing.T) {
 	require.ErrorIs(t, i.alter(1, kmsg.ConfigResourceTypeTopic, "-1"), kerr.ProducerFenced, "even if it changes nothing")
 	require.ErrorIs(t, i.alter(2, kmsg.ConfigResourceTypeBroker, "-1"), kerr.InvalidRequest)
 
-	cli(t, seeds, 0, "cluster config --unset message.max.bytes")
+	c.CLIf("cluster config --unset message.max.bytes").RequireExit(0)
 
 	// Clients can read, but change nothing.
 	require.ErrorIs(t, k.ProduceSync(ctx, &kgo.Record{Topic: "t"}).FirstErr(), kerr.PolicyViolation)
-	txn := kafkaClient(t, seeds, kgo.TransactionalID("local"))
+	txn := c.ManualClient(kgo.TransactionalID("local"))
 	pid, epoch, err := txn.ProducerID(ctx)
 	require.NoError(t, err)
 	added, err := (&kmsg.AddPartitionsToTxnRequest{TransactionalID: "local", ProducerID: pid, ProducerEpoch: epoch,
@@ -132,13 +133,14 @@ func TestImportRequests(t *testing.T) {
 	for _, change := range []string{
 		"topic alter t -c commit.rule=quorum", "topic add-partitions t --to 4", "txn abort --partition t/0 --yes",
 	} {
-		require.Contains(t, cli(t, seeds, 7, "%s", change), "POLICY_VIOLATION")
+		require.Contains(t, c.CLIf("%s", change).RequireExit(7).Output(), "POLICY_VIOLATION")
 	}
 
 	// Write on the topic is not enough to import.
-	cli(t, seeds, 0, "user add alice --new-password-file %s", secretFile(t, "a long password"))
-	cli(t, seeds, 0, "acl add --user alice --operation all --topic t")
-	alice := kafkaClient(t, c.BootstrapOf("login"), kgo.SASL(scram.Auth{User: "alice", Pass: "a long password"}.AsSha512Mechanism()))
+	c.CLIf("user add alice --new-password-file %s", e2e.SecretFile(t, "a long password")).RequireExit(0)
+	c.CLIf("acl add --user alice --operation all --topic t").RequireExit(0)
+	alice := e2e.At(t, c.BootstrapOf("login")...).ManualClient(
+		kgo.SASL(scram.Auth{User: "alice", Pass: "a long password"}.AsSha512Mechanism()))
 	writer := &rawImporter{t: t, node: alice.SeedBrokers()[0], id: i.id}
 	fails(kerr.ClusterAuthorizationFailed)(writer.append(2, far+2, one(far+2, "denied")))
 	require.ErrorIs(t, writer.change(2, true), kerr.ClusterAuthorizationFailed)
@@ -149,22 +151,22 @@ func TestImportRequests(t *testing.T) {
 	require.NoError(t, i.change(2, true))
 	fails(kerr.ProducerFenced)(i.append(2, far+3, one(far+3, "late")))
 	require.ErrorIs(t, i.alter(2, kmsg.ConfigResourceTypeTopic, "1"), kerr.ProducerFenced)
-	require.Equal(t, "first\nlast\n", cli(t, seeds, 0, "consume t -q -e --isolation-level read_committed"))
-	cli(t, seeds, 0, "log check %s", c.Node(1).DataDir())
+	require.Equal(t, "first\nlast\n", c.CLIf("consume t -q -e --isolation-level read_committed").RequireExit(0).Output())
+	c.CLIf("log check %s", c.Node(1).DataDir()).RequireExit(0)
 
 	dir := t.TempDir()
-	cli(t, seeds, 0, "backup create %s", dir)
-	cli(t, seeds, 0, "backup restore %s --rename t=copy", dir)
-	require.Equal(t, content(t, seeds, "t"), content(t, seeds, "copy"))
+	c.CLIf("backup create %s", dir).RequireExit(0)
+	c.CLIf("backup restore %s --rename t=copy", dir).RequireExit(0)
+	require.Equal(t, content(t, c.Endpoint, "t"), content(t, c.Endpoint, "copy"))
 }
 
 // An epoch marker would take an offset of the source.
 func TestImportDefersTheDefaultCommitRule(t *testing.T) {
 	t.Parallel()
-	seeds, ctx := start(t, 1, harness.Options{}).Bootstrap(), t.Context()
-	k := kafkaClient(t, seeds)
+	c, ctx := e2e.Start(t, 1, harness.Options{}), t.Context()
+	k := c.ManualClient()
 	admin, i := kadm.NewClient(k), &rawImporter{t: t, node: k.SeedBrokers()[0]}
-	cli(t, seeds, 0, "cluster config commit.rule=quorum")
+	c.CLIf("cluster config commit.rule=quorum").RequireExit(0)
 	require.NoError(t, i.create())
 	rule := func() string {
 		configs, err := admin.DescribeTopicConfigs(ctx, "t")
@@ -179,5 +181,5 @@ func TestImportDefersTheDefaultCommitRule(t *testing.T) {
 	require.NoError(t, i.change(1, true))
 	require.Equal(t, "quorum", rule())
 	require.NoError(t, k.ProduceSync(ctx, &kgo.Record{Topic: "t", Value: []byte("local")}).FirstErr())
-	require.ElementsMatch(t, []string{"imported", "local"}, strings.Fields(cli(t, seeds, 0, "consume t -q -e")))
+	require.ElementsMatch(t, []string{"imported", "local"}, strings.Fields(c.CLIf("consume t -q -e").RequireExit(0).Output()))
 }

@@ -4,7 +4,6 @@ package loops
 
 import (
 	"context"
-	"encoding/json"
 	"fmt"
 	"net"
 	"testing"
@@ -16,20 +15,22 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/transport/client"
 )
 
 // requireLimit checks that health and the metrics of a single node agree on the state of a limit, and returns health's text about it.
-func requireLimit(t *testing.T, c *harness.Cluster, limit, kind string) string {
+func requireLimit(t *testing.T, c *e2e.Cluster, limit, kind string) string {
 	t.Helper()
 	state := map[string]float64{client.LimitNear: 1, client.LimitReached: 2}[kind]
-	eventually(t, 20*time.Second, fmt.Sprintf("%s in state %v", limit, state), func() bool {
-		return metricOf(t, c.Node(1), fmt.Sprintf("cordwood_limit_state{limit=%q}", limit)) == state
+	e2e.Await(t, 20*time.Second, fmt.Sprintf("%s in state %v", limit, state), func() error {
+		got := e2e.Metric(t, c.Node(1), fmt.Sprintf("cordwood_limit_state{limit=%q}", limit))
+		return e2e.Check(got == state, got)
 	})
-	out, _, code := command(t, c, "health", "-o", "json")
-	require.Equal(t, kind == client.LimitReached, code != 0, "exit code of health: %s", out)
+	health := c.CLI("health", "-o", "json")
+	require.Equal(t, kind == client.LimitReached, health.Code != 0, "%s", health)
 	var h struct{ Reasons, Warnings []client.Reason }
-	require.NoError(t, json.Unmarshal([]byte(out), &h), out)
+	health.DecodeJSON(&h)
 	found := append(h.Reasons, h.Warnings...)
 	if kind == "" {
 		require.Empty(t, found)
@@ -45,9 +46,9 @@ func requireLimit(t *testing.T, c *harness.Cluster, limit, kind string) string {
 func TestProducerStateLimitWarnsThenDelaysUntilStatesExpire(t *testing.T) {
 	t.Parallel()
 	const limit = "limits.producer_states_max"
-	c := start(t, 1, harness.Options{Settings: "limits: { producer_states_max: 5 }"})
-	topic(t, c, "t", 1)
-	producer := func() *kgo.Client { return kafkaClient(t, []string{c.Node(1).External}, kgo.DefaultProduceTopic("t")) }
+	c := e2e.Start(t, 1, harness.Options{Settings: "limits: { producer_states_max: 5 }"})
+	c.CreateTopic("t", 1)
+	producer := func() *kgo.Client { return c.ManualClient(kgo.DefaultProduceTopic("t")) }
 	produce := func(cl *kgo.Client) (int64, error) {
 		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 		defer cancel()
@@ -69,14 +70,15 @@ func TestProducerStateLimitWarnsThenDelaysUntilStatesExpire(t *testing.T) {
 		delayedOffset, err = produce(delayed)
 		done <- err
 	}()
-	eventually(t, 20*time.Second, "a delayed batch", func() bool {
-		return counted(t, c.Node(1), `cordwood_request_errors_total{api="Produce",error="NOT_ENOUGH_REPLICAS"}`) > 0
+	e2e.Await(t, 20*time.Second, "a delayed batch", func() error {
+		rejected := e2e.MetricOrZero(t, c.Node(1), `cordwood_request_errors_total{api="Produce",error="NOT_ENOUGH_REPLICAS"}`)
+		return e2e.Check(rejected > 0, rejected)
 	})
 	offset, err := produce(known)
 	require.NoError(t, err)
 	require.EqualValues(t, 5, offset)
 
-	cordwood(t, c, []int{0}, "cluster", "config", "producer.id.expiration.ms=1000")
+	c.CLI("cluster", "config", "producer.id.expiration.ms=1000").RequireExit(0)
 	require.NoError(t, <-done)
 	require.EqualValues(t, 6, delayedOffset)
 	requireLimit(t, c, limit, "")
@@ -85,9 +87,9 @@ func TestProducerStateLimitWarnsThenDelaysUntilStatesExpire(t *testing.T) {
 func TestTransactionalIDLimitIsTheDocumentedOneAndWarnsFirst(t *testing.T) {
 	t.Parallel()
 	const limit = "transactions.max_ids"
-	c := start(t, 1, harness.Options{Settings: "transactions: { max_ids: 5 }\ntopics: { internal_partitions: 1 }"})
+	c := e2e.Start(t, 1, harness.Options{Settings: "transactions: { max_ids: 5 }\ntopics: { internal_partitions: 1 }"})
 	initialize := func(id int) error {
-		_, _, err := kafkaClient(t, []string{c.Node(1).External}, kgo.TransactionalID(fmt.Sprint("checkpoint-", id))).ProducerID(t.Context())
+		_, _, err := c.ManualClient(kgo.TransactionalID(fmt.Sprint("checkpoint-", id))).ProducerID(t.Context())
 		return err
 	}
 	for id, kind := range []string{"", "", "", client.LimitNear, client.LimitReached} {
@@ -103,7 +105,7 @@ func TestTransactionalIDLimitIsTheDocumentedOneAndWarnsFirst(t *testing.T) {
 func TestConnectionLimitIsDiagnosedAndLiftedWhileReached(t *testing.T) {
 	t.Parallel()
 	const limit = "limits.connections_max"
-	c := start(t, 1, harness.Options{Settings: "limits: { connections_max: 100 }"})
+	c := e2e.Start(t, 1, harness.Options{Settings: "limits: { connections_max: 100 }"})
 	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID("app")).AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), 1)
 	connect := func() bool {
 		conn, err := net.Dial("tcp", c.Node(1).External)
@@ -120,16 +122,16 @@ func TestConnectionLimitIsDiagnosedAndLiftedWhileReached(t *testing.T) {
 		require.True(t, connect())
 	}
 	requireLimit(t, c, limit, client.LimitNear)
-	eventually(t, 20*time.Second, "100 connections", func() bool {
+	e2e.Await(t, 20*time.Second, "100 connections", func() error {
 		for open < 100 && connect() {
 			open++
 		}
-		return open == 100
+		return e2e.Check(open == 100, open)
 	})
 	require.False(t, connect())
 	requireLimit(t, c, limit, client.LimitReached)
 
-	cordwood(t, c, []int{0}, "cluster", "config", "max.connections=200")
+	c.CLI("cluster", "config", "max.connections=200").RequireExit(0)
 	requireLimit(t, c, limit, "")
 	require.True(t, connect())
 }

@@ -7,7 +7,6 @@ import (
 	"fmt"
 	"io"
 	"net"
-	"os"
 	"slices"
 	"sync"
 	"sync/atomic"
@@ -18,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/transport/certs/certstest"
 )
 
@@ -34,24 +34,22 @@ const (
 // TestCrowdAtEveryLimitLeavesCapacity opens more hostile connections to a node than it accepts, all from one address. A producer must
 // go on, new clients must be served, and no node may be fenced.
 func TestCrowdAtEveryLimitLeavesCapacity(t *testing.T) {
-	random(t)
-	table := NewTable("round", "hostile connections", "sent", "p99 before", "p99", "times", "new clients before", "new clients", "times",
+	table := resultTable(t, "round", "hostile connections", "sent", "p99 before", "p99", "times", "new clients before", "new clients", "times",
 		"failed", "replaced", "verdict")
-	defer fmt.Println(floodPriority)
-	defer table.Print(os.Stdout)
+	t.Log(floodPriority)
 	files := certstest.New(t).Files
-	for round := range *rounds {
-		c := start(t, 3, harness.Options{
+	for round := range e2e.Rounds(1) {
+		c := e2e.Start(t, 3, harness.Options{
 			Settings: fmt.Sprintf("limits: { connections_max: %d, request_max_bytes: 8MiB, inflight_bytes: 64MiB }", hostileMax),
 			Listeners: map[string]string{
 				"encrypted": fmt.Sprintf("tls: { cert_file: %q, key_file: %q }", files.Cert, files.Key),
 				"login":     "login: { mechanisms: [PLAIN, SCRAM-SHA-256], without_tls: true }",
 			}})
-		topic(t, c, "normal", 3)
-		inSync(t, c, "normal")
-		w := write(t, c, "normal", fmt.Sprintf("r%d", round), hostileRate)
+		c.CreateTopic("normal", 3)
+		c.AwaitInSync("normal")
+		w := c.StartWriter("normal", fmt.Sprintf("r%d", round), hostileRate)
 		require.NoError(t, w.WaitAcked(t.Context(), 2*hostileRate), "connections and caches are warm")
-		mark := markLogs(t, c)
+		mark := c.MarkLogs()
 		node := c.Nodes[round%len(c.Nodes)]
 		s := slowRound{w: w}
 		for _, h := range hostiles {
@@ -60,14 +58,15 @@ func TestCrowdAtEveryLimitLeavesCapacity(t *testing.T) {
 			visitsBefore, failedBefore := calm()
 			require.Zero(t, failedBefore, "visits without hostile connections")
 			end := h.begin(t, node)
-			eventually(t, 20*time.Second, "a full node, by "+h.name, func() bool {
-				return h.listener == "login" || openConnections(t, node) >= hostileMax*9/10
+			e2e.Await(t, 20*time.Second, "a full node, by "+h.name, func() error {
+				open := openConnections(t, node)
+				return e2e.Check(h.listener == "login" || open >= hostileMax*9/10, open)
 			})
-			replaced := counted(t, node, `cordwood_connections_closed_total{reason="replaced"}`)
+			replaced := e2e.MetricOrZero(t, node, `cordwood_connections_closed_total{reason="replaced"}`)
 			busy := probeConnections(t, node)
 			during := s.window(t, hostileFor, nil)
 			visits, failed := busy()
-			replaced = counted(t, node, `cordwood_connections_closed_total{reason="replaced"}`) - replaced
+			replaced = e2e.MetricOrZero(t, node, `cordwood_connections_closed_total{reason="replaced"}`) - replaced
 			sent := end()
 			verdict := "ok"
 			if failed > 0 {
@@ -84,26 +83,18 @@ func TestCrowdAtEveryLimitLeavesCapacity(t *testing.T) {
 				fmt.Sprintf("%.1f", p99Ratio(before, during)), fine(percentile(visitsBefore, 0.99)), fine(percentile(visits, 0.99)),
 				fmt.Sprintf("%.1f", p99Ratio(visitsBefore, visits)), failed, replaced, verdict)
 		}
-		v := stopped(t, c, "normal", w)
+		v := c.StopAndVerify("normal", w)
 		require.Equal(t, "ok", v.Verdict, "%+v", v)
-		require.Empty(t, events(logsSince(t, c, mark), "BrokerFenced"))
+		require.Empty(t, e2e.Events(c.LogsSince(mark), "BrokerFenced"))
 		require.NoError(t, c.Close())
 	}
-}
-
-// counted is metricOf, but 0 for a series that has not begun.
-func counted(t *testing.T, n *harness.Node, series string) float64 {
-	t.Helper()
-	v, _, err := n.Metric(t.Context(), series)
-	require.NoError(t, err)
-	return v
 }
 
 // openConnections counts those of all listeners.
 func openConnections(t *testing.T, n *harness.Node) (sum float64) {
 	t.Helper()
 	for _, l := range []string{"internal", "external", "encrypted", "login"} {
-		sum += counted(t, n, fmt.Sprintf("cordwood_connections{listener=%q}", l))
+		sum += e2e.MetricOrZero(t, n, fmt.Sprintf("cordwood_connections{listener=%q}", l))
 	}
 	return sum
 }
@@ -124,7 +115,7 @@ func probeConnections(t *testing.T, n *harness.Node) (result func() (took []time
 			began := time.Now()
 			if err := visitOnce(n.External, frame); err != nil {
 				failures.Add(1)
-				fmt.Printf("a new client was not served: %v\n", err)
+				t.Logf("a new client was not served: %v", err)
 			}
 			took = append(took, time.Since(began))
 		}

@@ -4,11 +4,9 @@ package loops
 
 import (
 	"context"
-	"errors"
 	"fmt"
 	"maps"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"sync"
 	"testing"
@@ -17,7 +15,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/torture/workload"
+	"cordwood/transport/client"
 )
 
 const (
@@ -31,12 +31,11 @@ const (
 // TestLiveChangesUnderFaultsLoseNothing changes a topic under load: the commit rule, the durability and the place of one
 // replica, each there and back. At each step a node is killed before, during or after the request, and comes back.
 func TestLiveChangesUnderFaultsLoseNothing(t *testing.T) {
-	rng := random(t)
-	table := NewTable("round", "change", "killed", "what it was", "when", "finished in", "longest gap", "acknowledged", "lost", "duplicated",
-		"reordered", "verdict")
-	defer table.Print(os.Stdout)
+	rng := e2e.Random(t)
+	table := resultTable(t, "round", "change", "killed", "what it was", "when", "finished in", "longest gap", "acknowledged", "lost",
+		"duplicated", "reordered", "verdict")
 	took := map[string][]time.Duration{}
-	for round := range *rounds {
+	for round := range e2e.Rounds(2) {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 		l := newLive(t, ctx, round)
 		for _, change := range l.changes(rng) {
@@ -44,37 +43,37 @@ func TestLiveChangesUnderFaultsLoseNothing(t *testing.T) {
 			took[change.what] = append(took[change.what], s.took)
 			table.Add(round, change.what, s.victim.ID, s.was, s.when, s.took, s.gap, l.w.Acked(), "", "", "", "")
 		}
-		v := stopped(t, l.c, "loop", l.w)
+		v := l.c.StopAndVerify("loop", l.w)
 		table.Add(round, "all", "", "", "", "", "", v.Acknowledged, v.Lost, v.Duplicated, v.Reordered, v.Verdict)
 		require.Equal(t, "ok", v.Verdict, "%+v", v)
 		require.Equal(t, l.w.Acked(), v.Acknowledged)
-		lines := logsSince(t, l.c, l.mark)
-		require.Empty(t, events(lines, "DataLossPossible"))
-		require.Empty(t, events(lines, "PartitionOfflineUnsafe"))
-		require.Zero(t, metric(t, l.c, "cordwood_replicas_quarantined"))
+		lines := l.c.LogsSince(l.mark)
+		require.Empty(t, e2e.Events(lines, "DataLossPossible"))
+		require.Empty(t, e2e.Events(lines, "PartitionOfflineUnsafe"))
+		require.Zero(t, l.c.MetricSum("cordwood_replicas_quarantined"))
 		cancel()
 		require.NoError(t, l.c.Close())
 	}
 	for _, what := range slices.Sorted(maps.Keys(took)) {
-		fmt.Printf("finished, %s: %s\n", what, Spread(took[what]))
+		t.Logf("finished, %s: %s", what, Spread(took[what]))
 	}
 }
 
 // live is a cluster of four with a topic of three replicas under load.
 type live struct {
-	c    *harness.Cluster
+	c    *e2e.Cluster
 	ctx  context.Context
 	w    *workload.Writer
-	mark logMark
+	mark e2e.LogMark
 }
 
 func newLive(t *testing.T, ctx context.Context, round int) *live {
 	t.Helper()
-	l := &live{c: start(t, 4, harness.Options{}), ctx: ctx}
-	l.mark = markLogs(t, l.c)
-	assigned(t, l.c, "loop", [][]int{{1, 2, 3}, {2, 3, 1}})
-	inSync(t, l.c, "loop")
-	l.w = write(t, l.c, "loop", fmt.Sprintf("r%d", round), 300)
+	l := &live{c: e2e.Start(t, 4, harness.Options{}), ctx: ctx}
+	l.mark = l.c.MarkLogs()
+	l.c.CreateTopicOn("loop", [][]int32{{1, 2, 3}, {2, 3, 1}})
+	l.c.AwaitInSync("loop")
+	l.w = l.c.StartWriter("loop", fmt.Sprintf("r%d", round), 300)
 	require.NoError(t, l.w.WaitAcked(ctx, 100))
 	return l
 }
@@ -83,35 +82,33 @@ func newLive(t *testing.T, ctx context.Context, round int) *live {
 type change struct {
 	what    string
 	request func(t *testing.T, l *live) error // retried until it is accepted
-	done    func(partitionView) bool
+	done    func(client.Partition) bool
 }
 
-func setting(key, value string, done func(partitionView) bool) change {
+func setting(key, value string, done func(client.Partition) bool) change {
 	return change{key + " " + value, func(t *testing.T, l *live) error {
-		if logged, code := try(t, l.c, "topic", "alter", "loop", "-c", key+"="+value); code != 0 {
-			return errors.New(logged)
-		}
-		return nil
+		result := l.c.CLI("topic", "alter", "loop", "-c", key+"="+value)
+		return e2e.Check(result.Code == 0, result.Output())
 	}, done}
 }
 
 // changes returns the steps of a round. The replica to move is random, and its position in the list stays.
 func (l *live) changes(rng *rand.Rand) []change {
-	gone := 1 + rng.IntN(3)
+	gone := int32(1 + rng.IntN(3))
 	p := rng.IntN(livePartitions)
-	replace := func(from, to int) func(t *testing.T, l *live) error {
+	replace := func(from, to int32) func(t *testing.T, l *live) error {
 		return func(t *testing.T, l *live) error { return l.replace(t, p, from, to) }
 	}
-	onIt := func(id int, is bool) func(partitionView) bool {
-		return func(v partitionView) bool {
-			return int(v.Number) != p || slices.Contains(v.replicas, id) == is && len(v.replicas) == liveReplication
+	onIt := func(id int32, is bool) func(client.Partition) bool {
+		return func(v client.Partition) bool {
+			return int(v.Number) != p || slices.Contains(v.Replicas, id) == is && len(v.Replicas) == liveReplication
 		}
 	}
 	rule := func(r string) change {
-		return setting("commit.rule", r, func(v partitionView) bool { return string(v.Info.Rule) == r })
+		return setting("commit.rule", r, func(v client.Partition) bool { return string(v.Info.Rule) == r })
 	}
 	durability := func(d string) change {
-		return setting("commit.durability", d, func(v partitionView) bool { return string(v.Info.Durability) == d })
+		return setting("commit.durability", d, func(v client.Partition) bool { return string(v.Info.Durability) == d })
 	}
 	away := change{"replica away", replace(gone, liveSpare), onIt(gone, false)}
 	back := change{"replica back", replace(liveSpare, gone), onIt(gone, true)}
@@ -130,7 +127,7 @@ type step struct {
 
 func (l *live) step(t *testing.T, rng *rand.Rand, change change) (s step) {
 	t.Helper()
-	inSync(t, l.c, "loop")
+	l.c.AwaitInSync("loop")
 	s.was = []string{"leader", "follower", "controller", "any"}[rng.IntN(4)]
 	s.victim = l.c.Nodes[rng.IntN(len(l.c.Nodes))]
 	if s.was != "any" {
@@ -156,12 +153,12 @@ func (l *live) step(t *testing.T, rng *rand.Rand, change change) (s step) {
 	require.NoError(t, s.victim.Start())
 	require.NoError(t, l.c.WaitReady(l.ctx, 30*time.Second))
 	for _, n := range l.c.Nodes {
-		waitPartitions(t, n, "loop", changeTimeout, change.what, func(v partitionView) bool { return v.settled() && change.done(v) })
+		e2e.AwaitPartitions(t, n, "loop", changeTimeout, change.what, func(v client.Partition) bool { return e2e.Settled(v) && change.done(v) })
 	}
 	s.took = time.Since(began)
 	require.NoError(t, l.w.WaitAcked(l.ctx, 50))
 	s.gap = l.w.LongestGap(since)
-	v := verify(t, l.c, "loop", flushed(t, l.w))
+	v := l.c.Verify("loop", e2e.AckedSoFar(t, l.w))
 	require.Equal(t, "ok", v.Verdict, "after %s: %+v", change.what, v)
 	return s
 }
@@ -170,37 +167,34 @@ func (l *live) step(t *testing.T, rng *rand.Rand, change change) (s step) {
 func (l *live) request(t *testing.T, change change) {
 	t.Helper()
 	logged := map[string]bool{}
-	eventually(t, acceptTimeout, change.what+" is accepted", func() bool {
+	e2e.Await(t, acceptTimeout, change.what+" is accepted", func() error {
 		err := change.request(t, l)
 		if err != nil && !logged[err.Error()] {
 			logged[err.Error()] = true
 			t.Logf("%s: %s", change.what, err)
 		}
-		return err == nil
+		return err
 	})
 }
 
 // replace moves one replica of a partition to another node, in the same position of the list.
-func (l *live) replace(t *testing.T, partition, from, to int) error {
+func (l *live) replace(t *testing.T, partition int, from, to int32) error {
 	t.Helper()
-	all, err := fetchView(l.ctx, l.c.Answering()[0], "loop")
+	all, err := e2e.FetchPartitions(l.ctx, l.c.Answering()[0], "loop")
 	if err != nil {
 		return err
 	}
 	now := all[partition]
-	if slices.Contains(now.replicas, to) || slices.Contains(now.Info.Adding, int32(to)) || slices.Contains(now.Info.NewReplicas, int32(to)) {
+	if slices.Contains(now.Replicas, to) || slices.Contains(now.Info.Adding, to) || slices.Contains(now.Info.NewReplicas, to) {
 		return nil // accepted before; its answer was lost
 	}
-	var target []int
-	for _, id := range now.replicas {
+	var target []int32
+	for _, id := range now.Replicas {
 		if id == from {
 			id = to
 		}
 		target = append(target, id)
 	}
-	logged, code := try(t, l.c, "partition", "move", fmt.Sprintf("loop/%d", partition), "--to", list(target))
-	if code != 0 {
-		return errors.New(logged)
-	}
-	return nil
+	result := l.c.CLI("partition", "move", fmt.Sprintf("loop/%d", partition), "--to", list(target))
+	return e2e.Check(result.Code == 0, result.Output())
 }

@@ -14,52 +14,54 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/cluster/logmsg"
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/transport/client"
 )
 
 // TestLostMajorityIsExplained kills two of three nodes and reads what the last one and the command line say about it, down to the word:
 // who is missing, what is needed, and nothing else in the log however long it lasts.
 func TestLostMajorityIsExplained(t *testing.T) {
-	c := start(t, 3, harness.Options{})
+	c := e2e.Start(t, 3, harness.Options{})
 	left := c.Nodes[0]
-	assigned(t, c, "orders", [][]int{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}})
-	inSync(t, c, "orders")
-	for i := info(t, c); i.Controller != left.ID; i = info(t, c) { // it founded the cluster, but a busy machine may have moved it on
+	c.CreateTopicOn("orders", [][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}})
+	c.AwaitInSync("orders")
+	for i := c.Info(); i.Controller != left.ID; i = c.Info() { // it founded the cluster, but a busy machine may have moved it on
 		n := c.Node(i.Controller)
 		require.NotNil(t, n)
 		require.NoError(t, n.Stop(30*time.Second))
 		require.NoError(t, n.Start())
 		require.NoError(t, n.WaitReady(t.Context()))
-		inSync(t, c, "orders")
+		c.AwaitInSync("orders")
 	}
-	mark := markLogs(t, c)
+	mark := c.MarkLogs()
 	require.NoError(t, c.Kill(c.Nodes[1], c.Nodes[2]))
 	logged := func(message string) (times int) {
-		for _, l := range logsSince(t, c, mark) {
-			if l.from == left && l.Msg == message {
+		for _, l := range c.LogsSince(mark) {
+			if l.Node == left && l.Msg == message {
 				times++
 			}
 		}
 		return times
 	}
-	eventually(t, 30*time.Second, "the lost majority is logged, and that two nodes are gone", func() bool {
-		return logged(majorityLost) == 1 && logged(nodeGone) == 2
+	e2e.Await(t, 30*time.Second, "the lost majority is logged, and that two nodes are gone", func() error {
+		return e2e.Check(logged(logmsg.MajorityLost) == 1 && logged(logmsg.NodeGone) == 2, c.LogsSince(mark))
 	})
 	awaitReason(t, left, client.WritesRejected) // after replication.lag_time_max
 
 	var all strings.Builder
 	for _, args := range []string{"cluster info", "cluster health", "topic describe orders"} {
 		begun := time.Now()
-		out, output, code := command(t, c, strings.Fields(args)...)
+		result := c.CLI(strings.Fields(args)...)
 		require.Less(t, time.Since(begun), 8*time.Second, "cordwood %s", args)
-		fmt.Fprintf(&all, "$ cordwood %s\n%s%sexit code %d\n\n", args, out, output, code)
+		fmt.Fprintf(&all, "$ cordwood %s\n%sexit code %d\n\n", args, result.Output(), result.Code)
 	}
 	all.WriteString("log of node 1:\n")
 	var lines []string
-	for _, l := range logsSince(t, c, mark) {
-		if l.from == left {
-			lines = append(lines, masked(l.raw)) // without its time, so that it can be sorted
+	for _, l := range c.LogsSince(mark) {
+		if l.Node == left {
+			lines = append(lines, masked(l.Raw)) // without its time, so that it can be sorted
 		}
 	}
 	slices.Sort(lines)
@@ -67,13 +69,14 @@ func TestLostMajorityIsExplained(t *testing.T) {
 		all.WriteString(l + "\n")
 	}
 	compare(t, "majority-lost.txt", masked(all.String()))
-	output, code := try(t, c, "topic", "create", "another", "--timeout", "2s")
-	require.Equal(t, 3, code, output)
+	output := c.CLI("topic", "create", "another", "--timeout", "2s").RequireExit(3).Output()
 	require.Contains(t, output, "start node 2 or 3", "whoever gives up first, the node or the command")
 
 	require.NoError(t, c.Nodes[1].Start())
-	eventually(t, 30*time.Second, "the end of it is logged", func() bool { return logged(majorityBack) == 1 })
-	require.Contains(t, cordwood(t, c, []int{0}, "cluster", "info"), "CONTROLLER ")
+	e2e.Await(t, 30*time.Second, "the end of it is logged", func() error {
+		return e2e.Check(logged(logmsg.MajorityBack) == 1, c.LogsSince(mark))
+	})
+	require.Contains(t, c.CLI("cluster", "info").RequireExit(0).Stdout, "CONTROLLER ")
 }
 
 // masks hide what differs between two runs.

@@ -6,7 +6,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"os"
 	"sync"
 	"testing"
 	"time"
@@ -17,6 +16,7 @@ import (
 
 	"cordwood/fsm/group"
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 )
 
 var committedOffsets = flag.Int("offsets", 100_000, "committed offsets of TestKilledCoordinatorOfManyOffsets")
@@ -31,8 +31,7 @@ const (
 // TestKilledCoordinatorOfManyOffsets commits very many offsets and kills their coordinator while clients fetch them. Each response must
 // be correct or retriable: an offset that is missing would make a consumer start over.
 func TestKilledCoordinatorOfManyOffsets(t *testing.T) {
-	table := NewTable("offsets", "in", "round", "first right answer after", "all clients served after", "told to ask again")
-	defer table.Print(os.Stdout)
+	table := resultTable(t, "offsets", "in", "round", "first right answer after", "all clients served after", "told to ask again")
 	for _, x := range []struct {
 		where string
 		named func(i int) string
@@ -41,15 +40,15 @@ func TestKilledCoordinatorOfManyOffsets(t *testing.T) {
 		{"all partitions", func(i int) string { return fmt.Sprint("group-", i) }},
 	} {
 		t.Run(x.where, func(t *testing.T) {
-			c := start(t, 3, harness.Options{Production: true})
-			topic(t, c, "read", offsetsPerGroup)
+			c := e2e.Start(t, 3, harness.Options{Production: true})
+			c.CreateTopic("read", offsetsPerGroup)
 			m := &manyOffsets{c: c}
 			for i := range *committedOffsets / offsetsPerGroup {
 				m.groups = append(m.groups, x.named(i))
 			}
 			m.commit(t)
-			for round := range *rounds {
-				inSync(t, c, "__consumer_offsets")
+			for round := range e2e.Rounds(1) {
+				c.AwaitInSync("__consumer_offsets")
 				victim := m.coordinator(t.Context(), 0)
 				require.NotNil(t, victim)
 				first, all, again := m.kill(t, victim)
@@ -59,10 +58,10 @@ func TestKilledCoordinatorOfManyOffsets(t *testing.T) {
 				require.NoError(t, victim.WaitReady(t.Context()))
 			}
 			for i := range m.groups {
-				eventually(t, offsetLoadTimeout, "the offsets of "+m.groups[i], func() bool {
+				e2e.Await(t, offsetLoadTimeout, "the offsets of "+m.groups[i], func() error {
 					correct, err := m.request(t.Context(), i)
 					require.NoError(t, err)
-					return correct
+					return e2e.Check(correct, "a retriable error")
 				})
 			}
 		})
@@ -80,7 +79,7 @@ func inPartition(partition int32, i int) string {
 
 // manyOffsets is a cluster whose groups have committed an offset for every partition of the topic read.
 type manyOffsets struct {
-	c      *harness.Cluster
+	c      *e2e.Cluster
 	groups []string
 }
 
@@ -92,7 +91,9 @@ func offsetOf(group int, partition int32) int64 {
 // commit commits everything, and returns when all of it is certain.
 func (m *manyOffsets) commit(t *testing.T) {
 	t.Helper()
-	eventually(t, 30*time.Second, "the groups have a coordinator", func() bool { return m.coordinator(t.Context(), 0) != nil })
+	e2e.Await(t, 30*time.Second, "the groups have a coordinator", func() error {
+		return e2e.Check(m.coordinator(t.Context(), 0) != nil, "none")
+	})
 	errs := make([]error, groupClients)
 	var wg sync.WaitGroup
 	for k := range errs {
@@ -120,7 +121,7 @@ func (m *manyOffsets) commitOne(ctx context.Context, i int) error {
 	}
 	for {
 		if n := m.coordinator(ctx, i); n != nil {
-			resp, err := tryRequest(ctx, n, 8, req)
+			resp, err := e2e.TryRequest(ctx, n, 8, req)
 			if err != nil {
 				return err
 			}
@@ -143,7 +144,7 @@ func (m *manyOffsets) coordinator(ctx context.Context, i int) *harness.Node {
 	for _, n := range m.c.Answering() {
 		req := kmsg.NewPtrFindCoordinatorRequest()
 		req.CoordinatorKeys = []string{m.groups[i]}
-		resp, err := tryRequest(ctx, n, 4, req)
+		resp, err := e2e.TryRequest(ctx, n, 4, req)
 		if err != nil {
 			continue
 		}
@@ -164,7 +165,7 @@ func (m *manyOffsets) request(ctx context.Context, i int) (correct bool, err err
 	of := kmsg.NewOffsetFetchRequestGroup()
 	of.Group = m.groups[i]
 	req.Groups = []kmsg.OffsetFetchRequestGroup{of}
-	resp, err := tryRequest(ctx, n, 8, req)
+	resp, err := e2e.TryRequest(ctx, n, 8, req)
 	if err != nil {
 		return false, nil //nolint:nilerr // the node may have been killed
 	}

@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/transport/client"
 )
 
@@ -30,7 +30,7 @@ func (m *mirrorTest) acls() (acls []string) {
 
 func (m *mirrorTest) awaitACLs(want ...string) {
 	m.t.Helper()
-	converges(m.t, slices.Sorted(slices.Values(want)), m.acls)
+	e2e.AwaitEqual(m.t, slices.Sorted(slices.Values(want)), m.acls)
 }
 
 // quotas returns the limits by user.
@@ -47,19 +47,19 @@ func (m *mirrorTest) quotas() map[string]map[string]float64 {
 
 func TestMirrorCopiesACLsAndQuotas(t *testing.T) {
 	t.Parallel()
-	m := mirrorBetween(t, startMirrorNodes(t, 1, withSASL(t)).Bootstrap()[0], startMirrorNodes(t, 1, withSASL(t)))
+	m := mirrorBetween(t, startMirrorNodes(t, 1, e2e.WithSASL(t)).Bootstrap()[0], startMirrorNodes(t, 1, e2e.WithSASL(t)))
 	for _, topic := range []string{"pay", "log", "other"} {
-		m.source.create(topic, 1)
+		m.source.CreateUnreplicated(topic, 1)
 	}
-	m.source.send("pay", 0, "secret")
-	m.source.commit("g", "pay", 1)
-	m.source.cli("acl add --user * --operation read --topic pay --topic other --group g")
-	m.source.cli("acl add --user eve --operation read --topic pa* --deny")
-	m.source.cli("acl add --user wide --operation read --topic *")
-	m.source.cli("acl add --user both --user gone --operation write --topic log")
-	m.source.cli("quota set --user alice --write-rate 1024")
-	m.target.cli("acl add --user both --user local --operation write --topic log")
-	m.target.cli("quota set --user local --read-rate 2048")
+	m.source.Send("pay", 0, "secret")
+	m.source.CommitOffset("g", "pay", 1)
+	m.source.CLIf("acl add --user * --operation read --topic pay --topic other --group g --timeout 1m").RequireExit(0)
+	m.source.CLIf("acl add --user eve --operation read --topic pa* --deny --timeout 1m").RequireExit(0)
+	m.source.CLIf("acl add --user wide --operation read --topic * --timeout 1m").RequireExit(0)
+	m.source.CLIf("acl add --user both --user gone --operation write --topic log --timeout 1m").RequireExit(0)
+	m.source.CLIf("quota set --user alice --write-rate 1024 --timeout 1m").RequireExit(0)
+	m.target.CLIf("acl add --user both --user local --operation write --topic log --timeout 1m").RequireExit(0)
+	m.target.CLIf("quota set --user local --read-rate 2048 --timeout 1m").RequireExit(0)
 	localQuota := map[string]float64{"consumer_byte_rate": 2048}
 
 	const definition = "--topics pay|log --rename pay=money"
@@ -67,25 +67,25 @@ func TestMirrorCopiesACLsAndQuotas(t *testing.T) {
 	m.run("")
 	stay := []string{"allows User:both write on topic log", "allows User:local write on topic log"}
 	copied := []string{"allows User:* read on topic money", "denies User:eve read on topic money", "allows User:* read on group g"}
-	m.awaitLogs("money", m.source.logs("pay"))
+	m.awaitLogs("money", logsOf(t, m.source, "pay"))
 	require.Subset(t, m.acls(), copied[:2], "ACLs precede records")
 	m.awaitACLs(slices.Concat(stay, copied, []string{"allows User:gone write on topic log"})...)
 	require.Equal(t, map[string]map[string]float64{"local": localQuota}, m.quotas())
 
 	// The target had the ACL of "both" before the mirror, so it stays.
-	m.source.cli("acl remove --topic log --yes")
+	m.source.CLIf("acl remove --topic log --yes --timeout 1m").RequireExit(0)
 	m.exits(0, "create", "--replace --quotas "+definition)
 	m.awaitACLs(slices.Concat(stay, copied)...)
 	quotas := map[string]map[string]float64{"local": localQuota, "alice": {"producer_byte_rate": 1024}}
-	converges(t, quotas, m.quotas)
+	e2e.AwaitEqual(t, quotas, m.quotas)
 
 	// Once the cut-over has begun, only the ACLs of read-only topics follow the source.
 	m.promote("money")
 	for _, user := range []string{"*", "eve"} {
-		m.source.cli("acl remove --user %s --yes", user)
+		m.source.CLIf("acl remove --user %s --yes --timeout 1m", user).RequireExit(0)
 	}
-	m.source.cli("quota set --user alice --write-rate 4096")
-	m.source.cli("acl add --user late --operation read --topic pay --topic log --group g")
+	m.source.CLIf("quota set --user alice --write-rate 4096 --timeout 1m").RequireExit(0)
+	m.source.CLIf("acl add --user late --operation read --topic pay --topic log --group g --timeout 1m").RequireExit(0)
 	final := slices.Concat(stay, copied, []string{"allows User:late read on topic log"})
 	m.awaitACLs(final...)
 	m.promote("")
@@ -101,14 +101,14 @@ func TestMirrorCopiesACLsAndQuotas(t *testing.T) {
 
 // securedNode has a listener that requires TLS, with a CA of its own, and SASL.
 type securedNode struct {
-	*harness.Cluster
+	*e2e.Cluster
 	ca, address string
 }
 
 func startSecuredNode(t *testing.T, mechanism string) securedNode {
 	dir := filepath.Join(t.TempDir(), "certs")
-	cli(t, []string{"127.0.0.1:1"}, 0, "cert dev %s", dir) // needs no cluster
-	opt := withSASL(t)
+	e2e.At(t).CLI("cert", "dev", dir).RequireExit(0)
+	opt := e2e.WithSASL(t)
 	opt.Listeners["login"] = fmt.Sprintf("tls: { cert_file: %s/node.pem, key_file: %s/node.key }, login: { mechanisms: [%s] }",
 		dir, dir, mechanism)
 	c := startMirrorNodes(t, 1, opt)
@@ -120,9 +120,9 @@ func TestMirrorWithTLSAndLeastACLs(t *testing.T) {
 	source, target := startSecuredNode(t, "SCRAM-SHA-256"), startSecuredNode(t, "SCRAM-SHA-512")
 	m := mirrorBetween(t, source.Bootstrap()[0], target.Cluster)
 	const sourcePassword, targetPassword, wrongPassword = "pw-of-the-source", "pw-of-the-target", "pw-that-is-wrong"
-	passwordFile := secretFile(t, sourcePassword)
-	m.source.cli("user add reader --new-password-file %s", passwordFile)
-	m.target.cli("user add writer --new-password-file %s", secretFile(t, targetPassword))
+	passwordFile := e2e.SecretFile(t, sourcePassword)
+	m.source.CLIf("user add reader --new-password-file %s --timeout 1m", passwordFile).RequireExit(0)
+	m.target.CLIf("user add writer --new-password-file %s --timeout 1m", e2e.SecretFile(t, targetPassword)).RequireExit(0)
 	home := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(home, "cordwood"), 0o700))
 	require.NoError(t, os.WriteFile(filepath.Join(home, "cordwood", "cordwood.yaml"), fmt.Appendf(nil, `current: new
@@ -133,28 +133,29 @@ profile:
 	m.to, m.sourceFlags = []string{target.address}, "--from old"
 	m.env = []string{"XDG_CONFIG_HOME=" + home, "CORDWOOD_USER=writer", "CORDWOOD_PASSWORD=" + targetPassword}
 	properties := func(password string) string {
-		return "--from-config " + secretFile(t, fmt.Sprintf("bootstrap.servers=%s\nsecurity.protocol=SASL_SSL\nssl.ca.location=%s\n"+
+		return "--from-config " + e2e.SecretFile(t, fmt.Sprintf("bootstrap.servers=%s\nsecurity.protocol=SASL_SSL\nssl.ca.location=%s\n"+
 			"sasl.mechanism=SCRAM-SHA-256\nsasl.username=reader\nsasl.password=%s\n", source.address, source.ca, password))
 	}
 
-	m.source.create("t0", 1)
-	m.source.commit("g", "t0", 0)
-	m.source.cli("acl add --user reader --operation describe --cluster --topic t* --group g")
-	m.target.cli("acl add --user writer --operation alter --cluster")
+	m.source.CreateUnreplicated("t0", 1)
+	m.source.CommitOffset("g", "t0", 0)
+	m.source.CLIf("acl add --user reader --operation describe --cluster --topic t* --group g --timeout 1m").RequireExit(0)
+	m.target.CLIf("acl add --user writer --operation alter --cluster --timeout 1m").RequireExit(0)
 	plan := m.plan(7, "--dry-run")
 	requireLines(t, plan.Problems, "configs of t0: not authorized", "source: the permission Read on topic t0", "topic t0: not authorized")
 	requireLines(t, plan.Warnings[2:], "user reader must be created",
 		"writer lacks create, write, read, delete, alter, describe-configs, alter-configs on topic t0", "writer lacks read on group g")
-	m.source.cli("acl add --user reader --operation read,describe-configs --topic t*")
-	m.target.cli("acl add --user writer --operation create,write,read,delete,alter,describe-configs,alter-configs --topic t*")
-	m.target.cli("acl add --user writer --operation read --group g")
+	m.source.CLIf("acl add --user reader --operation read,describe-configs --topic t* --timeout 1m").RequireExit(0)
+	m.target.CLIf("acl add --user writer --operation create,write,read,delete,alter,describe-configs,alter-configs" +
+		" --topic t* --timeout 1m").RequireExit(0)
+	m.target.CLIf("acl add --user writer --operation read --group g --timeout 1m").RequireExit(0)
 
 	output := m.exits(0, "create", "-v")
 	require.NotContains(t, output, "lacks")
 	m.sourceFlags = "" // the stored profile
 	c := m.run("-v")
 	m.awaitCaughtUp("t0")
-	changeEverything(m.source, 1)
+	changeEverything(t, m.source, 1)
 	m.awaitEverything(1)
 	m.awaitRound()
 	require.Empty(t, m.state().Report.Problems)

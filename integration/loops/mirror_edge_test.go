@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 )
 
 // A deposed leader knows nothing of later epochs. Its response must not count as divergence, which cannot be resumed.
@@ -18,10 +19,10 @@ func TestMirrorIgnoresDeposedSourceLeader(t *testing.T) {
 	t.Parallel()
 	source := startMirrorNodes(t, 1, harness.Options{})
 	m := mirrorOf(t, source.Bootstrap()[0])
-	m.source.create("t", 1)
+	m.source.CreateUnreplicated("t", 1)
 	require.NoError(t, source.Kill(source.Nodes...))
-	startAll(t, source)
-	m.source.send("t", 0, "a")
+	source.StartAll(e2e.LongWait)
+	m.source.Send("t", 0, "a")
 	c := m.start("")
 	m.awaitCaughtUp("t")
 	require.Positive(t, m.partition("t", 0).SourceEpoch)
@@ -49,7 +50,7 @@ func TestMirrorIgnoresDeposedSourceLeader(t *testing.T) {
 	}
 	require.True(t, m.partition("t", 0).Behind)
 	m.from.interceptor.Store(nil)
-	m.source.send("t", 0, "b")
+	m.source.Send("t", 0, "b")
 	m.awaitCaughtUp("t")
 	m.awaitStops(stopReasons{})
 	c.stop()
@@ -59,8 +60,8 @@ func TestMirrorIgnoresDeposedSourceLeader(t *testing.T) {
 func TestMirrorWaitsForTieredStorage(t *testing.T) {
 	t.Parallel()
 	m := newMirrorTest(t)
-	m.source.create("t", 1)
-	m.source.send("t", 0, "a")
+	m.source.CreateUnreplicated("t", 1)
+	m.source.Send("t", 0, "a")
 	m.from.intercept(func(req kmsg.Request, forward func() kmsg.Response) kmsg.Response {
 		resp := forward()
 		if fetched, ok := resp.(*kmsg.FetchResponse); ok && req.(*kmsg.FetchRequest).MaxWaitMillis < 2000 {
@@ -71,16 +72,16 @@ func TestMirrorWaitsForTieredStorage(t *testing.T) {
 	c := m.start("")
 	m.awaitCaughtUp("t")
 	m.exits(0, "verify", "")
-	cli(t, []string{m.from.address.String()}, 0, "backup create %s", t.TempDir())
+	e2e.At(t, m.from.address.String()).CLIf("backup create %s", t.TempDir()).RequireExit(0)
 	c.stop()
 }
 
 func TestMirrorFirstCopyFollowsRetention(t *testing.T) {
 	t.Parallel()
 	m := newMirrorTest(t)
-	m.source.create("t", 1)
+	m.source.CreateUnreplicated("t", 1)
 	for _, value := range []string{"a", "b", "c", "d"} {
-		m.source.send("t", 0, value)
+		m.source.Send("t", 0, value)
 	}
 	var deleted atomic.Bool
 	m.from.intercept(func(req kmsg.Request, forward func() kmsg.Response) kmsg.Response {
@@ -99,16 +100,16 @@ func TestMirrorFirstCopyFollowsRetention(t *testing.T) {
 		return resp
 	})
 	c := m.start("")
-	converges(t, 1, func() int {
-		if logs := m.target.logs("t"); len(logs) == 0 {
+	e2e.AwaitEqual(t, 1, func() int {
+		if logs := logsOf(t, m.target, "t"); len(logs) == 0 {
 			return 0
 		}
-		return int(m.target.end("t", 0))
+		return int(m.target.EndOffset("t", 0))
 	})
-	m.source.deleteBefore("t", 0, 3)
+	m.source.DeleteRecords("t", 0, 3)
 	deleted.Store(true)
 	m.awaitCaughtUp("t")
-	require.Equal(t, []string{"3:d"}, m.target.committed("t"))
+	require.Equal(t, []string{"3:d"}, m.target.CommittedValues("t"))
 	m.awaitStops(stopReasons{})
 	require.Contains(t, c.log(), "the source deleted offsets 1 to 2 before they were copied")
 	c.stop()
@@ -118,18 +119,18 @@ func TestMirrorFirstCopyFollowsRetention(t *testing.T) {
 func TestMirrorDryRunsWarn(t *testing.T) {
 	t.Parallel()
 	m := newMirrorTest(t)
-	m.source.create("t", 1, "unclean.leader.election.enable=true")
-	m.source.send("t", 0, "a", "b", "c")
-	m.source.commit("early", "t", 1)
+	m.source.CreateUnreplicated("t", 1, "unclean.leader.election.enable=true")
+	m.source.Send("t", 0, "a", "b", "c")
+	m.source.CommitOffset("early", "t", 1)
 	c := m.start("")
 	m.awaitCaughtUp("t")
-	m.target.awaitOffsets("early", groupOffsets{"t/0": 1})
-	m.target.awaitConfig("t", "unclean.leader.election.enable", "true")
-	m.source.cli("topic alter t --delete-config unclean.leader.election.enable")
-	m.target.awaitConfig("t", "unclean.leader.election.enable", "false")
+	m.target.AwaitOffsets("early", e2e.Offsets{"t/0": 1})
+	m.target.AwaitConfig("t", "unclean.leader.election.enable", "true")
+	m.source.CLIf("topic alter t --delete-config unclean.leader.election.enable --timeout 1m").RequireExit(0)
+	m.target.AwaitConfig("t", "unclean.leader.election.enable", "false")
 
-	m.target.commit("early", "t", 3)
-	m.target.commit("removed", "t", 2)
+	m.target.CommitOffset("early", "t", 3)
+	m.target.CommitOffset("removed", "t", 2)
 	m.from.intercept(func(_ kmsg.Request, forward func() kmsg.Response) kmsg.Response {
 		resp := forward()
 		if acls, ok := resp.(*kmsg.DescribeACLsResponse); ok {
@@ -143,8 +144,8 @@ func TestMirrorDryRunsWarn(t *testing.T) {
 	require.Contains(t, out, "the groups that this user cannot describe are invisible")
 	m.from.interceptor.Store(nil)
 
-	m.target.create("taken", 1)
-	m.source.create("taken", 1)
+	m.target.CreateUnreplicated("taken", 1)
+	m.source.CreateUnreplicated("taken", 1)
 	m.awaitOffsetsHeldBy("taken")
 	require.Contains(t, m.exits(0, "failover", "--dry-run"), "the copier reported: topic taken: it already exists")
 	c.stop()

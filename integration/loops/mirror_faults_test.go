@@ -19,6 +19,8 @@ import (
 
 	"cordwood/fsm/metadata"
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
+	"cordwood/integration/systems"
 	"cordwood/logstore/record"
 	"cordwood/transport/dialect"
 )
@@ -90,24 +92,24 @@ func mirrorStep(change dialect.MirrorRequest) string {
 }
 
 // changeEverything gives a copier work for each of its steps. It needs the topic t0.
-func changeEverything(source *side, round int) {
+func changeEverything(t *testing.T, source *e2e.Endpoint, round int) {
 	topic := fmt.Sprint("t", round)
-	source.create(topic, 1)
-	source.send(topic, 0, "a", "b")
-	source.deleteBefore(topic, 0, 1)
-	source.send("t0", 0, topic)
-	source.commit("g", "t0", int64(round))
-	source.alter("t0", "retention.bytes", fmt.Sprint(1_000_000+round))
-	added, err := source.admin.CreatePartitions(source.t.Context(), 1, "t0")
-	require.NoError(source.t, err)
-	require.NoError(source.t, added.Error())
+	source.CreateUnreplicated(topic, 1)
+	source.Send(topic, 0, "a", "b")
+	source.DeleteRecords(topic, 0, 1)
+	source.Send("t0", 0, topic)
+	source.CommitOffset("g", "t0", int64(round))
+	source.AlterConfig("t0", "retention.bytes", fmt.Sprint(1_000_000+round))
+	added, err := source.KafkaAdmin().CreatePartitions(t.Context(), 1, "t0")
+	require.NoError(t, err)
+	require.NoError(t, added.Error())
 }
 
 func (m *mirrorTest) awaitEverything(round int) {
 	m.t.Helper()
-	m.awaitCopy(m.source.topics()...)
-	m.target.awaitOffsets("g", groupOffsets{"t0/0": int64(round)})
-	m.target.awaitConfig("t0", "retention.bytes", fmt.Sprint(1_000_000+round))
+	m.awaitCopy(m.source.TopicNames()...)
+	m.target.AwaitOffsets("g", e2e.Offsets{"t0/0": int64(round)})
+	m.target.AwaitConfig("t0", "retention.bytes", fmt.Sprint(1_000_000+round))
 	m.awaitStops(stopReasons{})
 }
 
@@ -118,7 +120,7 @@ func TestMirrorSurvivesFaultAtEachStep(t *testing.T) {
 		t.Run(fault, func(t *testing.T) {
 			t.Parallel()
 			m, proxy := newMirrorTest(t).proxied()
-			m.source.create("t0", 1)
+			m.source.CreateUnreplicated("t0", 1)
 			m.exits(0, "create", "")
 			var c *copier
 			for i, step := range copierSteps {
@@ -127,18 +129,19 @@ func TestMirrorSurvivesFaultAtEachStep(t *testing.T) {
 					switch fault {
 					case "CopierKilled":
 						<-ready
-						assert.NoError(t, c.cmd.Process.Kill())
+						assert.NoError(t, c.Signal(syscall.SIGKILL))
 					case "TargetKilled":
 						assert.NoError(t, m.nodes.Kill())
 					}
 				})
-				changeEverything(m.source, i+1)
+				changeEverything(t, m.source, i+1)
 				if i == 0 || fault == "CopierKilled" {
 					c = m.run("")
 				}
 				close(ready)
-				receive(t, lost, step)
-				if startAll(t, m.nodes); fault == "CopierKilled" {
+				e2e.Receive(t, lost, step)
+				m.nodes.StartAll(e2e.LongWait)
+				if fault == "CopierKilled" {
 					c.exits(-1)
 				}
 			}
@@ -148,8 +151,8 @@ func TestMirrorSurvivesFaultAtEachStep(t *testing.T) {
 			m.awaitEverything(len(copierSteps))
 			lost := proxy.loseResponse(isStep("promote"), func() {})
 			m.promote("")
-			receive(t, lost, "promote")
-			require.Equal(t, m.source.topics(), m.promoted())
+			e2e.Receive(t, lost, "promote")
+			require.Equal(t, m.source.TopicNames(), m.promoted())
 		})
 	}
 }
@@ -163,8 +166,8 @@ func TestMirrorFencesPausedCopier(t *testing.T) {
 	} {
 		topic := fmt.Sprint("t", i)
 		m := clusters.named(topic)
-		m.source.create(topic, 1)
-		m.source.send(topic, 0, "a", "b", "c")
+		m.source.CreateUnreplicated(topic, 1)
+		m.source.Send(topic, 0, "a", "b", "c")
 		slow, proxy := m.proxied()
 		paused := slow.start("--topics " + topic)
 		m.awaitCopy(topic)
@@ -172,31 +175,31 @@ func TestMirrorFencesPausedCopier(t *testing.T) {
 		held := proxy.hold(t, isStep(tc.step))
 		switch tc.step {
 		case "import":
-			m.source.send(topic, 0, "late")
+			m.source.Send(topic, 0, "late")
 		case "commit offsets":
-			m.source.commit(topic, topic, 1)
+			m.source.CommitOffset(topic, topic, 1)
 		case "delete records":
-			m.source.deleteBefore(topic, 0, 1)
+			m.source.DeleteRecords(topic, 0, 1)
 		}
-		receive(t, held.reached, tc.step)
+		e2e.Receive(t, held.reached, tc.step)
 		paused.signal(syscall.SIGSTOP)
-		m.source.commit(topic, topic, 2)
+		m.source.CommitOffset(topic, topic, 2)
 
 		var successor *copier
 		switch tc.then {
 		case "run":
 			successor = m.run("")
 			m.awaitCopy(topic)
-			m.target.awaitOffsets(topic, groupOffsets{topic + "/0": 2})
+			m.target.AwaitOffsets(topic, e2e.Offsets{topic + "/0": 2})
 		case "promote":
 			m.promote("")
-			require.Equal(t, groupOffsets{topic + "/0": 2}, m.target.offsets(topic))
+			require.Equal(t, e2e.Offsets{topic + "/0": 2}, m.target.GroupOffsets(topic))
 		case "failover":
 			m.exits(0, "failover", "--yes")
 		}
-		logs, offsets := m.target.logs(topic), m.target.offsets(topic)
+		logs, offsets := logsOf(t, m.target, topic), m.target.GroupOffsets(topic)
 		close(held.released)
-		require.Equal(t, kerr.ProducerFenced.Code, firstErrorCode(receive(t, held.response, "the response")), "%+v", tc)
+		require.Equal(t, kerr.ProducerFenced.Code, firstErrorCode(e2e.Receive(t, held.response, "the response")), "%+v", tc)
 		if paused.signal(syscall.SIGCONT); successor != nil {
 			paused.exits(7)
 			successor.stop()
@@ -204,8 +207,8 @@ func TestMirrorFencesPausedCopier(t *testing.T) {
 			m.awaitRound()
 			paused.stop()
 		}
-		require.Equal(t, logs, m.target.logs(topic), "%+v", tc)
-		require.Equal(t, offsets, m.target.offsets(topic), "%+v", tc)
+		require.Equal(t, logs, logsOf(t, m.target, topic), "%+v", tc)
+		require.Equal(t, offsets, m.target.GroupOffsets(topic), "%+v", tc)
 	}
 }
 
@@ -226,28 +229,33 @@ func TestMirrorSurvivesTargetFailoverAndDefersQuorum(t *testing.T) {
 	t.Parallel()
 	source, target := startMirrorNodes(t, 1, harness.Options{}), startMirrorNodes(t, 3, harness.Options{})
 	m := mirrorBetween(t, source.Bootstrap()[0], target)
-	m.source.create("orders", 3, "commit.rule=quorum", "commit.durability=disk")
+	m.source.CreateUnreplicated("orders", 3, "commit.rule=quorum", "commit.durability=disk")
 	c := m.start("-r 3")
-	w := write(t, source, "orders", "w", 300)
-	eventually(t, mirrorPatience, "the first import", func() bool { return m.target.end("orders", 0) > 0 })
-	require.Equal(t, "isr", m.target.config("orders", "commit.rule"))
-	require.Equal(t, "disk", m.target.config("orders", "commit.durability"))
+	w := source.StartWriter("orders", "w", 300)
+	e2e.Await(t, e2e.LongWait, "the first import", func() error {
+		return e2e.Check(m.target.EndOffset("orders", 0) > 0, "an empty partition")
+	})
+	require.Equal(t, "isr", m.target.Config("orders", "commit.rule"))
+	require.Equal(t, "disk", m.target.Config("orders", "commit.durability"))
 	for _, victim := range []func() int{
-		func() int { return describe(t, target, "orders")[0].Leader }, func() int { return info(t, target).Controller },
+		func() int { return target.Leader("orders", 0).ID }, func() int { return target.Info().Controller },
 	} {
-		inSync(t, target, "orders")
+		target.AwaitInSync("orders")
 		require.NoError(t, target.Node(victim()).Kill())
 		require.NoError(t, w.WaitAcked(t.Context(), 30))
-		end := m.source.end("orders", 0)
-		eventually(t, mirrorPatience, "imports continue", func() bool { return m.target.end("orders", 0) >= end })
-		startAll(t, target)
+		end := m.source.EndOffset("orders", 0)
+		e2e.Await(t, e2e.LongWait, "imports continue", func() error {
+			imported := m.target.EndOffset("orders", 0)
+			return e2e.Check(imported >= end, imported)
+		})
+		target.StartAll(e2e.LongWait)
 	}
-	require.NoError(t, w.Stop(mirrorPatience))
+	require.NoError(t, w.Stop(e2e.LongWait))
 	m.awaitCopy("orders")
 	m.promote("")
-	converges(t, "quorum", func() string { return m.target.config("orders", "commit.rule") })
-	v := verify(t, target, "orders", w.File)
-	require.Equal(t, verdict{Acknowledged: w.Acked(), Found: w.Acked(), Verdict: "ok"}, v)
+	e2e.AwaitEqual(t, "quorum", func() string { return m.target.Config("orders", "commit.rule") })
+	v := target.Verify("orders", w.File)
+	require.Equal(t, e2e.Verified{Acknowledged: w.Acked(), Found: w.Acked(), Verdict: "ok"}, v)
 	c.stop()
 }
 
@@ -256,24 +264,24 @@ func TestMirrorSurvivesSourceFailover(t *testing.T) {
 	t.Parallel()
 	source := startMirrorNodes(t, 3, harness.Options{})
 	m := mirrorOf(t, source.Bootstrap()[0])
-	m.source, m.sourceFlags = newSide(t, source.Bootstrap()), "--from-brokers "+strings.Join(source.Bootstrap(), ",")
-	topic(t, source, "isr", 3)
-	topic(t, source, "quorum", 3, "commit.rule=quorum")
+	m.source, m.sourceFlags = e2e.At(t, source.Bootstrap()...), "--from-brokers "+strings.Join(source.Bootstrap(), ",")
+	source.CreateTopic("isr", 3)
+	source.CreateTopic("quorum", 3, "commit.rule=quorum")
 	m.start("-r 1 -c min.insync.replicas=1")
-	isr, quorum := write(t, source, "isr", "w", 200), write(t, source, "quorum", "w", 200)
+	isr, quorum := source.StartWriter("isr", "w", 200), source.StartWriter("quorum", "w", 200)
 	for _, n := range source.Nodes[:2] {
-		inSync(t, source, "isr")
-		allTrusted(t, source, "quorum")
+		source.AwaitInSync("isr")
+		source.AwaitCertified("quorum")
 		require.NoError(t, n.Kill())
 		require.NoError(t, isr.WaitAcked(t.Context(), 30))
 		require.NoError(t, quorum.WaitAcked(t.Context(), 30))
-		startAll(t, source)
+		source.StartAll(e2e.LongWait)
 	}
-	require.NoError(t, isr.Stop(mirrorPatience))
-	require.NoError(t, quorum.Stop(mirrorPatience))
-	m.source.commit("g", "isr", 1)
+	require.NoError(t, isr.Stop(e2e.LongWait))
+	require.NoError(t, quorum.Stop(e2e.LongWait))
+	m.source.CommitOffset("g", "isr", 1)
 	m.awaitCopy("isr", "quorum")
-	m.target.awaitOffsets("g", groupOffsets{"isr/0": 1})
+	m.target.AwaitOffsets("g", e2e.Offsets{"isr/0": 1})
 	m.awaitStops(stopReasons{})
 	m.promote("")
 }
@@ -282,16 +290,16 @@ func TestMirrorSurvivesSourceFailover(t *testing.T) {
 func TestMirrorCopiesLostTailAgain(t *testing.T) {
 	t.Parallel()
 	m := newMirrorTest(t)
-	m.source.create("t", 1)
-	m.source.send("t", 0, "a")
-	m.source.send("t", 0, "b", "c")
+	m.source.CreateUnreplicated("t", 1)
+	m.source.Send("t", 0, "a")
+	m.source.Send("t", 0, "b", "c")
 	c := m.start("")
 	m.awaitCaughtUp("t")
 	require.NoError(t, m.nodes.Kill())
 	loseTail(t, m.nodes.Node(1).DataDir(), "t")
-	startAll(t, m.nodes)
+	m.nodes.StartAll(e2e.LongWait)
 	m.awaitCopy("t")
-	m.source.send("t", 0, "d")
+	m.source.Send("t", 0, "d")
 	m.awaitCopy("t")
 	m.awaitStops(stopReasons{})
 	c.stop()
@@ -301,20 +309,20 @@ func TestMirrorRefusesAnotherCluster(t *testing.T) {
 	t.Parallel()
 	source := startMirrorNodes(t, 1, harness.Options{})
 	m := mirrorOf(t, source.Bootstrap()[0])
-	m.source.create("t", 1)
-	m.source.send("t", 0, "a")
+	m.source.CreateUnreplicated("t", 1)
+	m.source.Send("t", 0, "a")
 	c := m.start("")
 	m.awaitCopy("t")
-	copied, id := m.target.logs("t"), m.state().Spec.ClusterID
+	copied, id := logsOf(t, m.target, "t"), m.state().Spec.ClusterID
 
 	require.NoError(t, source.Kill())
 	require.NoError(t, os.RemoveAll(source.Node(1).DataDir()))
-	startAll(t, source)
-	m.source = newSide(t, source.Bootstrap())
+	source.StartAll(e2e.LongWait)
+	m.source = e2e.At(t, source.Bootstrap()...)
 	for _, topic := range []string{"t", "other"} {
-		m.source.create(topic, 1)
-		m.source.send(topic, 0, "x")
-		m.source.send(topic, 0, "y")
+		m.source.CreateUnreplicated(topic, 1)
+		m.source.Send(topic, 0, "x")
+		m.source.Send(topic, 0, "y")
 	}
 	c.exits(7)
 	require.Contains(t, c.log(), id)
@@ -323,18 +331,18 @@ func TestMirrorRefusesAnotherCluster(t *testing.T) {
 		require.Contains(t, m.exits(7, verb, args), id)
 	}
 	require.Equal(t, epoch, m.state().Epoch, "a copier with the wrong source must not fence another")
-	require.Equal(t, []string{"t"}, m.target.topics())
-	require.Equal(t, copied, m.target.logs("t"))
+	require.Equal(t, []string{"t"}, m.target.TopicNames())
+	require.Equal(t, copied, logsOf(t, m.target, "t"))
 }
 
 func TestMirrorStopsOnlyUnreadablePartitions(t *testing.T) {
 	t.Parallel()
 	m := newMirrorTest(t)
-	m.source.create("t", 5)
+	m.source.CreateUnreplicated("t", 5)
 	c := m.start("")
 	m.awaitCopy("t")
-	empty := m.target.logs("t")
-	m.from.editFetches(m.source.metadata("t").TopicID, func(p *kmsg.FetchResponseTopicPartition) {
+	empty := logsOf(t, m.target, "t")
+	m.from.editFetches(m.source.Metadata("t").TopicID, func(p *kmsg.FetchResponseTopicPartition) {
 		if len(p.RecordBatches) == 0 {
 			return
 		}
@@ -350,14 +358,14 @@ func TestMirrorStopsOnlyUnreadablePartitions(t *testing.T) {
 		}
 	})
 	for n := range int32(5) {
-		m.source.send("t", n, "a")
+		m.source.Send("t", n, "a")
 	}
 	const unreadable = metadata.StopUnreadable
 	m.awaitStops(stopReasons{"t/1": unreadable, "t/2": unreadable, "t/3": unreadable, "t/4": unreadable})
 	require.Contains(t, m.partition("t", 2).Stop.Detail, "format v0")
 	require.Contains(t, m.partition("t", 3).Stop.Detail, "format v1")
-	m.source.send("t", 0, "b")
-	m.awaitLogs("t", slices.Concat(m.source.logs("t")[:1], empty[1:]))
+	m.source.Send("t", 0, "b")
+	m.awaitLogs("t", slices.Concat(logsOf(t, m.source, "t")[:1], empty[1:]))
 
 	m.from.editFetches([16]byte{}, nil)
 	m.exits(0, "resume", "t")
@@ -371,7 +379,7 @@ func TestMirrorCrossesHugeGaps(t *testing.T) {
 	t.Parallel()
 	m := newMirrorTest(t)
 	const gap = math.MaxInt32 + 10
-	source := &rawImporter{t: t, node: m.source.client.SeedBrokers()[0]}
+	source := &rawImporter{t: t, node: m.source.SharedClient().SeedBrokers()[0]}
 	require.NoError(t, source.create())
 	var end int64
 	for _, value := range []string{"first", "last"} {
@@ -381,13 +389,15 @@ func TestMirrorCrossesHugeGaps(t *testing.T) {
 		end += gap + 1
 	}
 	require.NoError(t, source.change(1, true))
-	m.source.deleteBefore("t", 0, gap-1)
+	m.source.DeleteRecords("t", 0, gap-1)
 	m.start("")
 	m.awaitCopy("t")
-	require.Equal(t, []string{fmt.Sprint(gap, ":first"), fmt.Sprint(end-1, ":last")}, m.target.committed("t"))
+	require.Equal(t, []string{fmt.Sprint(gap, ":first"), fmt.Sprint(end-1, ":last")}, m.target.CommittedValues("t"))
 	if *kafkaScript != "" {
-		out := runKafkaScript(t, "tool", "org.apache.kafka.tools.consumer.ConsoleConsumer", "--bootstrap-server", m.target.seeds[0],
+		kafka := &systems.Kafka{Script: *kafkaScript, Heap: "400m"}
+		out, err := kafka.Tool(t.Context(), "org.apache.kafka.tools.consumer.ConsoleConsumer", "--bootstrap-server", m.target.Seeds()[0],
 			"--topic", "t", "--partition", "0", "--offset", "earliest", "--max-messages", "2", "--timeout-ms", "120000")
+		require.NoError(t, err)
 		require.Contains(t, out, "first\nlast\n")
 	}
 }

@@ -5,7 +5,6 @@ package loops
 import (
 	"context"
 	"fmt"
-	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
@@ -18,6 +17,8 @@ import (
 
 	"cordwood/fsm/metadata"
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
+	"cordwood/integration/internal/proc"
 	"cordwood/transport/client"
 )
 
@@ -31,29 +32,20 @@ var readOnlyAPIs = []kmsg.Key{
 }
 
 // startMirrorNodes starts a cluster whose groups and transactions are ready soon.
-func startMirrorNodes(t *testing.T, n int, opt harness.Options) *harness.Cluster {
+func startMirrorNodes(t *testing.T, n int, opt harness.Options) *e2e.Cluster {
 	t.Helper()
 	opt.Settings += mirrorSettings
-	c := prepare(t, n, opt)
-	startAll(t, c)
-	return c
-}
-
-// startAll starts the nodes that are down, and waits until all are ready.
-func startAll(t *testing.T, c *harness.Cluster) {
-	t.Helper()
-	require.NoError(t, c.Start())
-	require.NoError(t, c.WaitReady(t.Context(), mirrorPatience))
+	return e2e.Start(t, n, opt)
 }
 
 // mirrorTest runs the commands of one mirror.
 type mirrorTest struct {
 	t              *testing.T
 	name           string
-	source, target *side
-	nodes          *harness.Cluster // of the target
-	from           *kafkaProxy      // the commands reach the source through it
-	to             []string         // their seeds of the target
+	source, target *e2e.Endpoint
+	nodes          *e2e.Cluster // of the target
+	from           *kafkaProxy  // the commands reach the source through it
+	to             []string     // their seeds of the target
 	sourceFlags    string
 	env            []string
 	client         *client.Client // of the target
@@ -70,7 +62,7 @@ func mirrorOf(t *testing.T, source string) *mirrorTest {
 }
 
 // mirrorBetween fails the test if a command sends the source a request that could change it.
-func mirrorBetween(t *testing.T, source string, target *harness.Cluster) *mirrorTest {
+func mirrorBetween(t *testing.T, source string, target *e2e.Cluster) *mirrorTest {
 	from := startKafkaProxy(t, source, func(req kmsg.Request) {
 		metadata, isMetadata := req.(*kmsg.MetadataRequest)
 		creates := isMetadata && metadata.AllowAutoTopicCreation && len(metadata.Topics) > 0
@@ -78,10 +70,10 @@ func mirrorBetween(t *testing.T, source string, target *harness.Cluster) *mirror
 			t.Errorf("the mirror sent its source %T%+v", req, req)
 		}
 	})
-	c, err := client.Connect(t.Context(), client.Options{Seeds: target.Bootstrap(), Timeout: mirrorPatience})
+	c, err := client.Connect(t.Context(), client.Options{Seeds: target.Bootstrap(), Timeout: e2e.LongWait})
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
-	return &mirrorTest{t: t, name: "m", source: newSide(t, []string{source}), target: newSide(t, target.Bootstrap()), nodes: target,
+	return &mirrorTest{t: t, name: "m", source: e2e.At(t, source), target: e2e.At(t, target.Bootstrap()...), nodes: target,
 		from: from, to: target.Bootstrap(), sourceFlags: "--from-brokers " + from.address.String(), client: c,
 		env: []string{"XDG_CONFIG_HOME=" + t.TempDir()}}
 }
@@ -100,22 +92,26 @@ func (m *mirrorTest) proxied() (*mirrorTest, *kafkaProxy) {
 	return &other, proxy
 }
 
-func (m *mirrorTest) command(verb, args string) *exec.Cmd {
+// commandLine returns the endpoint of a mirror command, and its arguments.
+func (m *mirrorTest) commandLine(verb, args string) (*e2e.Endpoint, string) {
 	if slices.Contains([]string{"create", "run", "promote", "verify"}, verb) {
 		args = m.sourceFlags + " " + args
 	}
-	cmd := cliCommand(m.t, m.to, "mirror %s %s --timeout 1m %s", verb, m.name, args)
-	cmd.Env = append(harness.Environment(), m.env...)
-	return cmd
+	target := e2e.At(m.t, m.to...)
+	target.Env = m.env
+	return target, fmt.Sprintf("mirror %s %s --timeout 1m %s", verb, m.name, args)
+}
+
+func (m *mirrorTest) command(verb, args string) *exec.Cmd {
+	target, line := m.commandLine(verb, args)
+	return target.Commandf("%s", line)
 }
 
 // exits runs a mirror command, and returns both its outputs. The arguments contain no spaces.
 func (m *mirrorTest) exits(code int, verb, args string) string {
 	m.t.Helper()
-	cmd := m.command(verb, args)
-	out, _ := cmd.CombinedOutput()
-	require.Equal(m.t, code, cmd.ProcessState.ExitCode(), "%s: %s", cmd, out)
-	return string(out)
+	target, line := m.commandLine(verb, args)
+	return target.CLIf("%s", line).RequireExit(code).Output()
 }
 
 // start creates the mirror and starts its copier.
@@ -140,7 +136,7 @@ func (m *mirrorTest) refusesPromotion(blocker string) {
 
 func (m *mirrorTest) state() *client.MirrorState {
 	m.t.Helper()
-	ctx, cancel := context.WithTimeout(m.t.Context(), mirrorPatience)
+	ctx, cancel := context.WithTimeout(m.t.Context(), e2e.LongWait)
 	defer cancel()
 	state, err := m.client.Mirror(ctx, m.name)
 	require.NoError(m.t, err)
@@ -168,7 +164,7 @@ type stopReasons = map[string]metadata.StopReason
 // awaitStops waits until exactly these partitions are stopped.
 func (m *mirrorTest) awaitStops(want stopReasons) {
 	m.t.Helper()
-	converges(m.t, want, func() stopReasons {
+	e2e.AwaitEqual(m.t, want, func() stopReasons {
 		stops := stopReasons{}
 		for name, topic := range m.state().Topics {
 			for n, p := range topic.Partitions {
@@ -185,13 +181,13 @@ func (m *mirrorTest) awaitStops(want stopReasons) {
 func (m *mirrorTest) awaitCopy(topics ...string) {
 	m.t.Helper()
 	for _, topic := range topics {
-		m.awaitLogs(topic, m.source.logs(topic))
+		m.awaitLogs(topic, logsOf(m.t, m.source, topic))
 	}
 }
 
 func (m *mirrorTest) awaitLogs(topic string, want []partitionLog) {
 	m.t.Helper()
-	converges(m.t, want, func() []partitionLog { return m.target.logs(topic) })
+	e2e.AwaitEqual(m.t, want, func() []partitionLog { return logsOf(m.t, m.target, topic) })
 }
 
 // awaitCaughtUp is awaitCopy, and also waits until the copier has reported it.
@@ -200,8 +196,9 @@ func (m *mirrorTest) awaitCaughtUp(topics ...string) {
 	m.awaitCopy(topics...)
 	m.awaitRound()
 	for _, topic := range topics {
-		eventually(m.t, mirrorPatience, topic+" has caught up", func() bool {
-			return !slices.ContainsFunc(m.state().Topics[topic].Partitions, func(p metadata.MirrorPartition) bool { return p.Behind })
+		e2e.Await(m.t, e2e.LongWait, topic+" has caught up", func() error {
+			partitions := m.state().Topics[topic].Partitions
+			return e2e.Check(!slices.ContainsFunc(partitions, func(p metadata.MirrorPartition) bool { return p.Behind }), partitions)
 		})
 	}
 }
@@ -211,7 +208,10 @@ func (m *mirrorTest) awaitRound() {
 	m.t.Helper()
 	for range 2 {
 		now := time.Now().UnixMilli()
-		eventually(m.t, mirrorPatience, "a report of the copier", func() bool { return m.state().Report.CheckedAt > now })
+		e2e.Await(m.t, e2e.LongWait, "a report of the copier", func() error {
+			report := m.state().Report
+			return e2e.Check(report.CheckedAt > now, report)
+		})
 	}
 }
 
@@ -219,55 +219,47 @@ func (m *mirrorTest) awaitRound() {
 func (m *mirrorTest) awaitOffsetsHeldBy(name string) {
 	m.t.Helper()
 	m.awaitRound()
-	converges(m.t, name, func() string { return m.state().Report.OffsetsHeldBy })
+	e2e.AwaitEqual(m.t, name, func() string { return m.state().Report.OffsetsHeldBy })
 }
 
 // copier is a process of mirror run.
 type copier struct {
-	t       *testing.T
-	cmd     *exec.Cmd
-	logFile string
-	exited  chan struct{}
+	*proc.Process
+	t *testing.T
 }
 
 // run starts a copier, which is killed at the end of the test.
 func (m *mirrorTest) run(args string) *copier {
 	t := m.t
 	t.Helper()
-	c := &copier{t: t, cmd: m.command("run", "--interval 200ms "+args), logFile: filepath.Join(t.TempDir(), "log"),
-		exited: make(chan struct{})}
-	log, err := os.Create(c.logFile)
+	cmd := m.command("run", "--interval 200ms "+args)
+	process, err := proc.Start(cmd, filepath.Join(t.TempDir(), "log"))
 	require.NoError(t, err)
-	defer func() { _ = log.Close() }()
-	c.cmd.Stdout, c.cmd.Stderr = log, log
-	require.NoError(t, c.cmd.Start())
-	go func() {
-		defer close(c.exited)
-		_ = c.cmd.Wait() // see exits
-	}()
+	c := &copier{Process: process, t: t}
 	t.Cleanup(func() {
-		if <-c.exited; t.Failed() {
-			t.Logf("%s: %s\n%s", c.cmd, c.cmd.ProcessState, c.log())
+		code := c.ExitCode() // the test's context has killed it
+		if t.Failed() {
+			t.Logf("%s: exit code %d\n%s", cmd, code, c.log())
 		}
 	})
 	return c
 }
 
 func (c *copier) log() string {
-	text, err := os.ReadFile(c.logFile)
+	text, err := c.Output()
 	require.NoError(c.t, err)
-	return string(text)
+	return text
 }
 
 func (c *copier) signal(sig syscall.Signal) {
 	c.t.Helper()
-	require.NoError(c.t, c.cmd.Process.Signal(sig))
+	require.NoError(c.t, c.Signal(sig))
 }
 
 func (c *copier) exits(code int) {
 	c.t.Helper()
-	receive(c.t, c.exited, "the copier's exit")
-	require.Equal(c.t, code, c.cmd.ProcessState.ExitCode())
+	e2e.Receive(c.t, c.Exited(), "the copier's exit")
+	require.Equal(c.t, code, c.ExitCode())
 }
 
 func (c *copier) stop() {

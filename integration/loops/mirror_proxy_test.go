@@ -3,7 +3,7 @@
 package loops
 
 import (
-	endian "encoding/binary" // binary is a flag
+	endian "encoding/binary"
 	"errors"
 	"io"
 	"net"
@@ -16,6 +16,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
+
+	"cordwood/integration/internal/frame"
 )
 
 // interceptor handles a request in a kafkaProxy. forward returns the node's response, or nil if the node is down. A nil result closes
@@ -148,19 +150,7 @@ func hasHeaderTags(resp kmsg.Response) bool {
 }
 
 // readKafkaFrame returns a frame with its size.
-func readKafkaFrame(r io.Reader) ([]byte, error) {
-	frame := make([]byte, 4)
-	if _, err := io.ReadFull(r, frame); err != nil {
-		return nil, err
-	}
-	size := endian.BigEndian.Uint32(frame)
-	if size > 64<<20 {
-		return nil, errors.New("not a Kafka frame")
-	}
-	frame = append(frame, make([]byte, size)...)
-	_, err := io.ReadFull(r, frame[4:])
-	return frame, err
-}
+func readKafkaFrame(r io.Reader) ([]byte, error) { return frame.Read(r, 64<<20) }
 
 // editFetches changes the fetched partitions of a topic from now on, also in fetches that are waiting. A nil edit ends that.
 func (p *kafkaProxy) editFetches(topicID [16]byte, edit func(*kmsg.FetchResponseTopicPartition)) {

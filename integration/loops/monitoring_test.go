@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/transport/dialect"
 )
 
@@ -20,17 +21,17 @@ import (
 func TestSkewWarningAndTopicMetrics(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	c := start(t, 3, harness.Options{})
-	assigned(t, c, "orders", slices.Repeat([][]int{{1, 2, 3}}, 4))
-	eventually(t, time.Minute, "a warning, and exit code 0", func() bool {
-		out, code := try(t, c, "health")
-		return code == 0 && strings.Contains(out, "warning: leader-skew  1  node 1 leads 4 partitions, node 2 leads 0")
+	c := e2e.Start(t, 3, harness.Options{})
+	c.CreateTopicOn("orders", slices.Repeat([][]int32{{1, 2, 3}}, 4))
+	e2e.Await(t, time.Minute, "a warning, and exit code 0", func() error {
+		health := c.CLI("health")
+		const warning = "warning: leader-skew  1  node 1 leads 4 partitions, node 2 leads 0"
+		return e2e.Check(health.Code == 0 && strings.Contains(health.Output(), warning), health)
 	})
 
 	const records = 2000
-	kafka, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...), kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	kafka := c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.ProducerBatchMaxBytes(3000), kgo.FetchMaxPartitionBytes(20_000))
-	require.NoError(t, err)
 	defer kafka.Close()
 	var all []*kgo.Record
 	for range records {
@@ -44,15 +45,14 @@ func TestSkewWarningAndTopicMetrics(t *testing.T) {
 		read += fetches.NumRecords()
 	}
 
-	total := func(name string) float64 { return metric(t, c, "cordwood_topic_"+name+`{topic="orders"}`) }
+	total := func(name string) float64 { return c.MetricSum("cordwood_topic_" + name + `{topic="orders"}`) }
 	require.EqualValues(t, records, total("records_in_total"))
 	require.EqualValues(t, records, total("records_out_total"))
 	size := total("bytes_in_total")
 	require.Equal(t, 3*size, total("size_bytes"))
 	require.Greater(t, total("bytes_out_total"), size, "a partial batch is sent again")
 
-	admin := connect(t, c)
-	defer admin.Close()
+	admin := c.Admin()
 	report, err := admin.NodeReport(ctx, 2)
 	require.NoError(t, err)
 	require.NotNil(t, report.Facts)

@@ -10,6 +10,7 @@ import (
 	"strings"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/torture/nemesis"
 )
 
@@ -17,7 +18,7 @@ import (
 // It is not safe for concurrent use.
 type namespacedCluster struct {
 	*nemesis.Processes
-	cluster *harness.Cluster
+	cluster *e2e.Cluster
 	network *network
 	blocks  []harness.Block
 }

@@ -7,13 +7,13 @@ import (
 	"fmt"
 	"os"
 	"os/exec"
-	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 )
 
 const (
@@ -26,18 +26,15 @@ const (
 // needs root, ip and nft.
 func TestCutOffLeaderIsReplacedInTime(t *testing.T) {
 	needNamespaces(t)
-	rng := random(t)
-	table := NewTable("round", "cut off", "node", "partitions led", "replaced in")
-	defer table.Print(os.Stdout)
+	rng := e2e.Random(t)
+	table := resultTable(t, "round", "cut off", "node", "partitions led", "replaced in")
 	took := map[string][]time.Duration{}
 	net := newNetwork(t, 3)
-	abs, err := filepath.Abs(*binary)
-	require.NoError(t, err)
-	c := start(t, 3, harness.Options{Binary: abs, Host: net.address, Command: net.exec})
-	topic(t, c, "loop", 3)
-	for round := range *rounds {
+	c := e2e.Start(t, 3, harness.Options{Host: net.address, Command: net.exec})
+	c.CreateTopic("loop", 3)
+	for round := range e2e.Rounds(1) {
 		for _, kind := range failoverKinds {
-			inSync(t, c, "loop")
+			c.AwaitInSync("loop")
 			f := armed(t, c, kind, rng.IntN(3))
 			victim := f.victim
 			began := time.Now()
@@ -54,7 +51,7 @@ func TestCutOffLeaderIsReplacedInTime(t *testing.T) {
 		}
 	}
 	for _, kind := range failoverKinds {
-		fmt.Printf("replaced, %s cut off: %s\n", kind, Spread(took[kind]))
+		t.Logf("replaced, %s cut off: %s", kind, Spread(took[kind]))
 	}
 }
 
@@ -104,21 +101,21 @@ func newNetwork(t *testing.T, nodes int) *network {
 	remove() // what a killed test left behind
 	t.Cleanup(remove)
 	hub := n.space(0)
-	run(t, "ip", "netns", "add", hub)
-	run(t, "ip", "-n", hub, "link", "add", "hub", "type", "bridge")
-	run(t, "ip", "-n", hub, "link", "set", "hub", "up")
-	run(t, "ip", "link", "add", n.name, "type", "veth", "peer", "name", "here", "netns", hub)
-	run(t, "ip", "addr", "add", n.address(hostID)+"/29", "dev", n.name)
-	run(t, "ip", "link", "set", n.name, "up")
-	run(t, "ip", "-n", hub, "link", "set", "here", "master", "hub", "up")
+	e2e.Exec(t, "ip", "netns", "add", hub)
+	e2e.Exec(t, "ip", "-n", hub, "link", "add", "hub", "type", "bridge")
+	e2e.Exec(t, "ip", "-n", hub, "link", "set", "hub", "up")
+	e2e.Exec(t, "ip", "link", "add", n.name, "type", "veth", "peer", "name", "here", "netns", hub)
+	e2e.Exec(t, "ip", "addr", "add", n.address(hostID)+"/29", "dev", n.name)
+	e2e.Exec(t, "ip", "link", "set", n.name, "up")
+	e2e.Exec(t, "ip", "-n", hub, "link", "set", "here", "master", "hub", "up")
 	for id := 1; id <= nodes; id++ {
 		space, port := n.space(id), fmt.Sprintf("port%d", id)
-		run(t, "ip", "netns", "add", space)
-		run(t, "ip", "-n", hub, "link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", space)
-		run(t, "ip", "-n", hub, "link", "set", port, "master", "hub", "up")
-		run(t, "ip", "-n", space, "addr", "add", n.address(id)+"/29", "dev", "eth0")
-		run(t, "ip", "-n", space, "link", "set", "eth0", "up")
-		run(t, "ip", "-n", space, "link", "set", "lo", "up")
+		e2e.Exec(t, "ip", "netns", "add", space)
+		e2e.Exec(t, "ip", "-n", hub, "link", "add", port, "type", "veth", "peer", "name", "eth0", "netns", space)
+		e2e.Exec(t, "ip", "-n", hub, "link", "set", port, "master", "hub", "up")
+		e2e.Exec(t, "ip", "-n", space, "addr", "add", n.address(id)+"/29", "dev", "eth0")
+		e2e.Exec(t, "ip", "-n", space, "link", "set", "eth0", "up")
+		e2e.Exec(t, "ip", "-n", space, "link", "set", "lo", "up")
 	}
 	return n
 }
@@ -133,7 +130,7 @@ func (n *network) address(id int) string {
 // cut silently drops every packet between a node and the others.
 func (n *network) cut(t *testing.T, id int) {
 	t.Helper()
-	run(t, "ip", "netns", "exec", n.space(id), "nft",
+	e2e.Exec(t, "ip", "netns", "exec", n.space(id), "nft",
 		"add table inet cut; add chain inet cut in { type filter hook input priority 0; policy drop; }; "+
 			"add chain inet cut out { type filter hook output priority 0; policy drop; }; "+
 			"add rule inet cut in iif lo accept; add rule inet cut out oif lo accept")
@@ -141,11 +138,5 @@ func (n *network) cut(t *testing.T, id int) {
 
 func (n *network) heal(t *testing.T, id int) {
 	t.Helper()
-	run(t, "ip", "netns", "exec", n.space(id), "nft", "delete table inet cut")
-}
-
-func run(t *testing.T, name string, args ...string) {
-	t.Helper()
-	out, err := exec.Command(name, args...).CombinedOutput()
-	require.NoError(t, err, "%s %v: %s", name, args, out)
+	e2e.Exec(t, "ip", "netns", "exec", n.space(id), "nft", "delete table inet cut")
 }

@@ -5,7 +5,6 @@ package loops
 import (
 	"context"
 	"encoding/json"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,15 +12,16 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/logstore/vfs"
 	"cordwood/transport/client"
 )
 
 // reasonsOf asks the cluster for its health and returns the reasons.
-func reasonsOf(t *testing.T, c *harness.Cluster) map[string]client.Reason {
+func reasonsOf(t *testing.T, c *e2e.Cluster) map[string]client.Reason {
 	t.Helper()
 	var h client.Health
-	out := cordwood(t, c, []int{0, 10}, "health", "-o", "json")
+	out := c.CLI("health", "-o", "json").RequireExit(0, 10).Stdout
 	require.NoError(t, json.Unmarshal([]byte(out), &h), out)
 	reasons := map[string]client.Reason{}
 	for _, r := range h.Reasons {
@@ -34,25 +34,31 @@ func reasonsOf(t *testing.T, c *harness.Cluster) map[string]client.Reason {
 // TestHealthNamesNodeWithFullDisk fills the disk of one node and sets its clock wrong. Health must name that node and nothing else,
 // until both are right again.
 func TestHealthNamesNodeWithFullDisk(t *testing.T) {
-	c := start(t, 3, harness.Options{})
-	topic(t, c, "orders", 3)
-	inSync(t, c, "orders")
-	eventually(t, 30*time.Second, "a healthy cluster", func() bool { return len(reasonsOf(t, c)) == 0 })
+	c := e2e.Start(t, 3, harness.Options{})
+	c.CreateTopic("orders", 3)
+	c.AwaitInSync("orders")
+	awaitHealthy := func(limit time.Duration) {
+		e2e.Await(t, limit, "a healthy cluster", func() error {
+			reasons := reasonsOf(t, c)
+			return e2e.Check(len(reasons) == 0, reasons)
+		})
+	}
+	awaitHealthy(30 * time.Second)
 	bad := c.Node(2)
-	w := write(t, c, "orders", "a", 200)
+	w := c.StartWriter("orders", "a", 200)
 	require.NoError(t, vfs.WriteRules(bad.DataDir(), vfs.Rule{Op: vfs.OpWrite, Path: "*.log", Error: "ENOSPC"},
 		vfs.Rule{Op: vfs.OpWrite, Path: "cordwood-reserve", Error: "ENOSPC"}))
 	require.NoError(t, vfs.WriteClock(bad.DataDir(), time.Minute))
 	for _, kind := range []string{client.DiskFull, client.ClocksDiffer} {
-		eventually(t, 30*time.Second, kind, func() bool {
+		e2e.Await(t, 30*time.Second, kind, func() error {
 			r, found := reasonsOf(t, c)[kind]
-			return found && r.Count == 1 && strings.Contains(r.Details[0], "node 2 ")
+			return e2e.Check(found && r.Count == 1 && strings.Contains(r.Details[0], "node 2 "), r)
 		})
 	}
 	require.NoError(t, vfs.WriteRules(bad.DataDir()))
 	require.NoError(t, vfs.WriteClock(bad.DataDir(), 0))
-	eventually(t, 60*time.Second, "a healthy cluster again", func() bool { return len(reasonsOf(t, c)) == 0 })
-	require.Equal(t, "ok", stopped(t, c, "orders", w).Verdict)
+	awaitHealthy(60 * time.Second)
+	require.Equal(t, "ok", c.StopAndVerify("orders", w).Verdict)
 }
 
 // TestStoppingDrainedNodeFailsNoWrite drains the preferred leader of partitions of each rule. It must lead nothing for longer than the
@@ -60,23 +66,23 @@ func TestHealthNamesNodeWithFullDisk(t *testing.T) {
 func TestStoppingDrainedNodeFailsNoWrite(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
-	c := start(t, 3, harness.Options{})
+	c := e2e.Start(t, 3, harness.Options{})
 	names, node := []string{"i", "q"}, c.Node(1)
 	for name, rule := range map[string]string{"i": "isr", "q": "quorum"} {
-		assigned(t, c, name, [][]int{{1, 2, 3}, {1, 3, 2}, {2, 1, 3}}, "commit.rule="+rule)
-		inSync(t, c, name)
+		c.CreateTopicOn(name, [][]int32{{1, 2, 3}, {1, 3, 2}, {2, 1, 3}}, "commit.rule="+rule)
+		c.AwaitInSync(name)
 	}
-	i, q := write(t, c, "i", "a", 200), write(t, c, "q", "a", 200)
+	i, q := c.StartWriter("i", "a", 200), c.StartWriter("q", "a", 200)
 	require.NoError(t, i.WaitAcked(ctx, 200))
 	require.NoError(t, q.WaitAcked(ctx, 200))
 	led := func(by *harness.Node, is func(leader int) bool) {
 		for _, name := range names {
-			waitPartitions(t, by, name, 30*time.Second, "the leaders", func(v partitionView) bool { return is(v.leader) })
+			e2e.AwaitPartitions(t, by, name, 30*time.Second, "the leaders", func(v client.Partition) bool { return is(int(v.Leader)) })
 		}
 	}
 	byOthers := func(leader int) bool { return leader > 0 && leader != node.ID }
 
-	t.Log(cordwood(t, c, []int{0}, "node", "drain", "1"))
+	t.Log(c.CLI("node", "drain", "1").RequireExit(0).Stdout)
 	led(c.Node(3), byOthers)
 	require.NoError(t, i.WaitAcked(ctx, 200)) // producers know the new leaders
 	require.NoError(t, q.WaitAcked(ctx, 200))
@@ -84,9 +90,11 @@ func TestStoppingDrainedNodeFailsNoWrite(t *testing.T) {
 	for began := time.Now(); time.Since(began) < 12*time.Second; { // two rounds of preferred leaders
 		require.NoError(t, i.WaitAcked(ctx, 100))
 		for _, name := range names {
-			all, err := fetchView(ctx, c.Node(3), name)
+			all, err := e2e.FetchPartitions(ctx, c.Node(3), name)
 			require.NoError(t, err)
-			require.False(t, slices.ContainsFunc(all, func(v partitionView) bool { return !byOthers(v.leader) || len(v.isr) != 3 }), "%+v", all)
+			for _, p := range all {
+				require.True(t, byOthers(int(p.Leader)) && len(p.ISR) == 3, "%+v", p)
+			}
 		}
 	}
 	require.Equal(t, before, produceErrors(t, c.Nodes...))
@@ -99,19 +107,19 @@ func TestStoppingDrainedNodeFailsNoWrite(t *testing.T) {
 
 	require.NoError(t, node.Start())
 	require.NoError(t, node.WaitReady(ctx))
-	preferred := func(v partitionView) bool { return v.leader == v.replicas[0] }
+	preferred := func(v client.Partition) bool { return v.Leader == v.Replicas[0] }
 	for _, name := range names {
-		waitPartitions(t, c.Node(3), name, 60*time.Second, "preferred leaders after a restart", preferred)
-		inSync(t, c, name)
+		e2e.AwaitPartitions(t, c.Node(3), name, 60*time.Second, "preferred leaders after a restart", preferred)
+		c.AwaitInSync(name)
 	}
-	cordwood(t, c, []int{0}, "node", "drain", "1")
+	c.CLI("node", "drain", "1").RequireExit(0)
 	led(c.Node(3), byOthers)
-	cordwood(t, c, []int{0}, "node", "drain", "1", "--cancel")
+	c.CLI("node", "drain", "1", "--cancel").RequireExit(0)
 	for _, name := range names {
-		waitPartitions(t, c.Node(3), name, 60*time.Second, "preferred leaders after a cancelled drain", preferred)
+		e2e.AwaitPartitions(t, c.Node(3), name, 60*time.Second, "preferred leaders after a cancelled drain", preferred)
 	}
-	require.Equal(t, "ok", stopped(t, c, "i", i).Verdict)
-	require.Equal(t, "ok", stopped(t, c, "q", q).Verdict)
+	require.Equal(t, "ok", c.StopAndVerify("i", i).Verdict)
+	require.Equal(t, "ok", c.StopAndVerify("q", q).Verdict)
 }
 
 // produceErrors returns the errors that nodes have returned to producers, by series.

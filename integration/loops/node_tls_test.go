@@ -20,6 +20,7 @@ import (
 	"github.com/twmb/franz-go/pkg/sasl/scram"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/torture/workload"
 	"cordwood/transport/certs/certstest"
 )
@@ -106,7 +107,7 @@ func TestRunningClusterMovesToTLS(t *testing.T) {
 	require.NoError(t, os.WriteFile(first, []byte("admin:first-secret\n"), 0o600))
 	require.NoError(t, os.WriteFile(secret, []byte("between nodes\n"), 0o600))
 	file := func(name string) string { return filepath.Join(dir, "certs", name) }
-	c := prepare(t, 3, harness.Options{
+	c := e2e.Prepare(t, 3, harness.Options{
 		ClusterSettings: []string{"secret_file: " + secret}, Settings: "access: { first_user_file: " + first + " }",
 		Listeners: map[string]string{"secure": fmt.Sprintf("tls: { cert_file: %s, key_file: %s }, login: { mechanisms: [SCRAM-SHA-512] }",
 			file("node.pem"), file("node.key"))},
@@ -118,29 +119,23 @@ func TestRunningClusterMovesToTLS(t *testing.T) {
 		base[n.ID] = string(b)
 		configure(t, n, base[n.ID], []string{"secure"}, "")
 	}
-	require.NoError(t, c.Start())
-	require.NoError(t, c.WaitReady(t.Context(), 30*time.Second))
-	cordwood(t, c, []int{0}, "cert", "dev", file(""))
-	topic(t, c, "loop", 3)
+	c.StartAll(30 * time.Second)
+	c.CLI("cert", "dev", file("")).RequireExit(0)
+	c.CreateTopic("loop", 3)
 	pair, err := tls.LoadX509KeyPair(file("client.pem"), file("client.key"))
 	require.NoError(t, err)
 	plain, client := certstest.Stranger{}, certstest.Stranger{TLS: true, Cert: &pair}
 	require.Equal(t, []string{"listener"}, portsOpenToClients(t, c.Nodes[0], plain), "the secret guards the raft port")
 
-	table := NewTable("step", "node", "restarted in", "acknowledged", "read")
-	defer table.Print(os.Stdout)
+	table := resultTable(t, "step", "node", "restarted in", "acknowledged", "read")
 	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
 	defer cancel()
 	write := func(tag string, seeds []string, opts ...kgo.Opt) *workload.Writer {
-		w, err := workload.StartWriter(workload.WriterOptions{
-			Seeds: seeds, Topic: "loop", Tag: tag, File: filepath.Join(dir, tag), Rate: 300, Size: 200, Client: opts,
-		})
-		require.NoError(t, err)
-		return w
+		return c.StartWriterWith(workload.WriterOptions{Seeds: seeds, Topic: "loop", Tag: tag, Rate: 300, Client: opts})
 	}
 	roll := func(step string, w *workload.Writer, a *application, leave []string, mode string) {
 		for _, n := range c.Nodes {
-			inSync(t, c, "loop")
+			c.AwaitInSync("loop")
 			began := time.Now()
 			require.NoError(t, n.Stop(30*time.Second))
 			configure(t, n, base[n.ID], leave, fmt.Sprintf("  tls: { cert_file: %s, key_file: %s, ca_file: %s, mode: %s }\n",
@@ -179,16 +174,19 @@ func TestRunningClusterMovesToTLS(t *testing.T) {
 	roll("no plain listener", moved, b, []string{"external"}, "require")
 	require.NoError(t, moved.Stop(30*time.Second))
 	require.Empty(t, moved.Errors())
-	v := verify(t, c, "loop", w.File, moved.File)
+	v := c.Verify("loop", w.File, moved.File)
 	require.Equal(t, "ok", v.Verdict, "%+v", v)
-	eventually(t, 20*time.Second, "the consumer has read everything", func() bool { return b.has(t, "secure") == moved.Acked() })
-	for _, l := range logsSince(t, c, logMark{}) {
-		require.True(t, l.Level == "INFO" || strings.HasPrefix(l.Msg, "dev_mode"), "nobody has to act: %s", l.raw)
+	e2e.Await(t, 20*time.Second, "the consumer has read everything", func() error {
+		read := b.has(t, "secure")
+		return e2e.Check(read == moved.Acked(), read)
+	})
+	for _, l := range c.LogsSince(e2e.LogMark{}) {
+		require.True(t, l.Level == "INFO" || strings.HasPrefix(l.Msg, "dev_mode"), "nobody has to act: %s", l.Raw)
 	}
 }
 
 // commandsLogIn lets the command line reach the cluster as its clients do from now on.
-func commandsLogIn(t *testing.T, c *harness.Cluster, dir string) {
+func commandsLogIn(t *testing.T, c *e2e.Cluster, dir string) {
 	t.Helper()
 	profiles, password := filepath.Join(dir, "cordwood", "cordwood.yaml"), filepath.Join(dir, "password")
 	require.NoError(t, os.WriteFile(password, []byte("first-secret\n"), 0o600))
@@ -196,7 +194,7 @@ func commandsLogIn(t *testing.T, c *harness.Cluster, dir string) {
 	text := fmt.Sprintf("current: test\nprofile:\n  test: { ca: %s, user: admin, password_file: %s }\n", filepath.Join(dir, "certs/ca.pem"),
 		password)
 	require.NoError(t, os.WriteFile(profiles, []byte(text), 0o600))
-	t.Setenv("XDG_CONFIG_HOME", dir)
+	c.Env = []string{"XDG_CONFIG_HOME=" + dir}
 	for _, n := range c.Nodes {
 		n.External = n.More["secure"]
 	}

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"sync"
 	"sync/atomic"
 	"testing"
@@ -18,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/transport/rpc"
 )
 
@@ -135,9 +135,9 @@ func (e *oldOffsetError) Error() string { return e.text }
 // longer than its session wakes up as the coordinator that it was: it must not return stale offsets.
 func TestCommittedOffsetsNeverGoBack(t *testing.T) {
 	const groups = 24
-	rng := random(t)
-	c := start(t, 3, harness.Options{})
-	topic(t, c, "loop", 1)
+	rng := e2e.Random(t)
+	c := e2e.Start(t, 3, harness.Options{})
+	c.CreateTopic("loop", 1)
 	ctx, cancel := context.WithCancel(t.Context())
 	var wg sync.WaitGroup
 	faults := make(chan error, groups)
@@ -157,24 +157,23 @@ func TestCommittedOffsetsNeverGoBack(t *testing.T) {
 	defer cancel()
 	// working waits until every group has had a response since a time, and returns how long the last one took.
 	working := func(since time.Time) (longest time.Duration) {
-		eventually(t, 60*time.Second, "an answer for every group", func() bool {
+		e2e.Await(t, 60*time.Second, "an answer for every group", func() error {
 			longest = 0
 			for _, g := range all {
 				longest = max(longest, time.Unix(0, g.done.Load()).Sub(since))
 				if g.done.Load() < since.UnixNano() {
-					return false
+					return fmt.Errorf("none for %s", g.group)
 				}
 			}
-			return len(faults) == 0
+			return e2e.Check(len(faults) == 0, "a stale offset")
 		})
 		return longest
 	}
 	working(time.Now())
-	table := NewTable("round", "node", "fault", "last group after")
-	defer table.Print(os.Stdout)
-	for round := range 2 * *rounds {
+	table := resultTable(t, "round", "node", "fault", "last group after")
+	for round := range 2 * e2e.Rounds(1) {
 		n, fault := c.Nodes[rng.IntN(len(c.Nodes))], []string{"killed", "frozen"}[round%2]
-		if controller := info(t, c).Controller; fault == "frozen" && controller > 0 {
+		if controller := c.Info().Controller; fault == "frozen" && controller > 0 {
 			n = c.Node(controller) // it would also tell itself that it is not fenced
 		}
 		if fault == "killed" {

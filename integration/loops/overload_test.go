@@ -7,9 +7,9 @@ import (
 	endian "encoding/binary"
 	"fmt"
 	"io"
+	"math"
 	"math/rand/v2"
 	"net"
-	"os"
 	"slices"
 	"sync/atomic"
 	"testing"
@@ -21,6 +21,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
+	"cordwood/integration/internal/frame"
 	"cordwood/logstore/record"
 )
 
@@ -34,29 +36,28 @@ const (
 // TestCrowdTakesNothingFromOthers overloads one node in several ways, while a normal producer and a normal consumer go on. No overload
 // may cause an error, fence a node, or slow the normal clients down much.
 func TestCrowdTakesNothingFromOthers(t *testing.T) {
-	rng := random(t)
-	table := NewTable("round", "crowd", "node", "sent", "p50 before", "p99 before", "p50", "p99", "times", "longest", "memory",
+	rng := e2e.Random(t)
+	table := resultTable(t, "round", "crowd", "node", "sent", "p50 before", "p99 before", "p50", "p99", "times", "longest", "memory",
 		"verdict")
-	defer fmt.Println(floodPriority)
-	defer table.Print(os.Stdout)
-	for round := range *rounds {
-		c := start(t, 3, harness.Options{Command: containers(t, 3, crowdMemory)})
-		topic(t, c, "normal", 3)
-		topic(t, c, "crowd", 3)
-		inSync(t, c, "normal")
-		inSync(t, c, "crowd")
+	t.Log(floodPriority)
+	for round := range e2e.Rounds(1) {
+		c := e2e.Start(t, 3, harness.Options{Command: containers(t, 3, crowdMemory)})
+		c.CreateTopic("normal", 3)
+		c.CreateTopic("crowd", 3)
+		c.AwaitInSync("normal")
+		c.AwaitInSync("crowd")
 		warm(t, c)
-		w := write(t, c, "normal", fmt.Sprintf("r%d", round), crowdRate)
+		w := c.StartWriter("normal", fmt.Sprintf("r%d", round), crowdRate)
 		read := follow(t, c, "normal")
 		require.NoError(t, w.WaitAcked(t.Context(), 2*crowdRate), "connections and caches are warm")
-		mark := markLogs(t, c)
+		mark := c.MarkLogs()
 		for _, l := range sieges {
 			node := c.Nodes[rng.IntN(3)]
 			s := slowRound{w: w}
 			before := s.window(t, crowdFor/3, nil)
 			end := l.begin(t, node)
 			during := s.window(t, crowdFor, nil)
-			memory := metricOf(t, node, "process_resident_memory_bytes")
+			memory := e2e.Metric(t, node, "process_resident_memory_bytes")
 			sent := end()
 			times := p99Ratio(before, during)
 			verdict := "ok"
@@ -73,21 +74,21 @@ func TestCrowdTakesNothingFromOthers(t *testing.T) {
 				fine(percentile(during, 0.5)), fine(percentile(during, 0.99)), fmt.Sprintf("%.1f", times), fine(percentile(during, 1)),
 				fmt.Sprintf("%.0f MB", memory/1e6), verdict)
 		}
-		v := stopped(t, c, "normal", w)
+		v := c.StopAndVerify("normal", w)
 		require.Equal(t, "ok", v.Verdict, "%+v", v)
 		read.stop(t, w.Acked())
-		require.Empty(t, events(logsSince(t, c, mark), "BrokerFenced"))
+		require.Empty(t, e2e.Events(c.LogsSince(mark), "BrokerFenced"))
 		require.NoError(t, c.Close())
 	}
 }
 
 // warm fills the page cache of each container, as it is in a node that has run for a while. On a virtual machine the first use of a page
 // takes longer than all that is measured here.
-func warm(t *testing.T, c *harness.Cluster) {
+func warm(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	topic(t, c, "warm", 1)
+	c.CreateTopic("warm", 1)
 	fill(t, c, "warm", crowdMemory)
-	inSync(t, c, "warm")
+	c.AwaitInSync("warm")
 }
 
 var sieges = []flood{
@@ -202,11 +203,7 @@ func begin(conn net.Conn, size, first int) error {
 
 // readResponse reads one response.
 func readResponse(conn net.Conn) error {
-	var size [4]byte
-	if _, err := io.ReadFull(conn, size[:]); err != nil {
-		return err
-	}
-	_, err := io.CopyN(io.Discard, conn, int64(endian.BigEndian.Uint32(size[:])))
+	_, err := frame.Read(conn, math.MaxInt32)
 	return err
 }
 
@@ -238,11 +235,10 @@ type follower struct {
 	done   chan struct{}
 }
 
-func follow(t *testing.T, c *harness.Cluster, topic string) *follower {
+func follow(t *testing.T, c *e2e.Cluster, topic string) *follower {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...), kgo.ConsumeTopics(topic),
+	client := c.Client(kgo.ConsumeTopics(topic),
 		kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()))
-	require.NoError(t, err)
 	ctx, end := context.WithCancel(context.Background())
 	f := &follower{client: client, end: end, done: make(chan struct{})}
 	go func() {
@@ -257,7 +253,8 @@ func follow(t *testing.T, c *harness.Cluster, topic string) *follower {
 // stop waits until the consumer has seen at least n records, and ends it.
 func (f *follower) stop(t *testing.T, n int) {
 	t.Helper()
-	eventually(t, 30*time.Second, fmt.Sprintf("the consumer has seen %d records", n), func() bool { return f.seen.Load() >= int64(n) })
+	e2e.AwaitValue(t, 30*time.Second, fmt.Sprintf("the consumer has seen %d records", n), f.seen.Load,
+		func(seen int64) bool { return seen >= int64(n) })
 	f.end()
 	<-f.done
 	f.client.Close()

@@ -4,7 +4,6 @@ package loops
 
 import (
 	"bufio"
-	"flag"
 	"fmt"
 	"io"
 	"os"
@@ -18,9 +17,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-)
 
-var update = flag.Bool("update", false, "write what the commands print into the pages and golden files that show it")
+	"cordwood/integration/internal/e2e"
+)
 
 // Kinds of code blocks that are run, by the word after the three backquotes.
 const (
@@ -179,10 +178,8 @@ func (k *interactiveProcess) request(line string) string {
 // TestTour follows docs/start/tour.md with a demo in one terminal and a shell in another.
 func TestTour(t *testing.T) {
 	dir := t.TempDir()
-	bin, err := filepath.Abs(*binary)
-	require.NoError(t, err)
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "bin"), 0o755))
-	require.NoError(t, os.Symlink(bin, filepath.Join(dir, "bin", "cordwood")))
+	require.NoError(t, os.Symlink(e2e.Binary(t), filepath.Join(dir, "bin", "cordwood")))
 
 	demo := startInteractive(t, dir, nil, "demo> ", "script", "-qfec", "bin/cordwood demo", "/dev/null")
 	began := demo.readUntilPrompt()

@@ -7,8 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"maps"
-	"os"
-	"path/filepath"
 	"regexp"
 	"slices"
 	"strings"
@@ -20,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/torture/nemesis"
 	"cordwood/integration/torture/workload"
 	"cordwood/transport/client"
@@ -43,9 +42,6 @@ const (
 	roleLeader     = "leader"     // not the controller
 	roleFollower   = "follower"   // neither the controller nor a leader
 )
-
-// commitRules are also the names of the topics.
-var commitRules = []string{"isr", "quorum"}
 
 // partialCase is one fault on one node of a cluster of its own. Idle topics do not share a cluster with loaded ones, whose
 // shrinking ISRs would give the fault away.
@@ -101,7 +97,7 @@ func selectedPartialCases(t *testing.T) []partialCase {
 	if *sampleSize <= 0 {
 		return cases
 	}
-	random(t).Shuffle(len(cases), func(i, j int) { cases[i], cases[j] = cases[j], cases[i] })
+	e2e.Random(t).Shuffle(len(cases), func(i, j int) { cases[i], cases[j] = cases[j], cases[i] })
 	return cases[:min(*sampleSize, len(cases))]
 }
 
@@ -119,7 +115,7 @@ func TestPartialFaults(t *testing.T) {
 				table.Add(row...)
 			}
 		}
-		table.Print(os.Stdout)
+		table.Print(t.Output())
 	})
 	for _, c := range selectedPartialCases(t) {
 		t.Run(c.name(), func(t *testing.T) {
@@ -161,7 +157,7 @@ func partialRows(t *testing.T, c partialCase, outcomes []ruleOutcome) (rows [][]
 // partialRun is a case in progress.
 type partialRun struct {
 	partialCase
-	cluster    *harness.Cluster
+	cluster    *e2e.Cluster
 	site       *nemesis.Site
 	node, peer int
 	leaders    []int // by partition, the same in every topic
@@ -203,25 +199,19 @@ func arrangePartialCase(t *testing.T, c partialCase) *partialRun {
 
 func startPartialRun(t *testing.T, c partialCase) *partialRun {
 	net := newNetwork(t, 3)
-	abs, err := filepath.Abs(*binary)
-	require.NoError(t, err)
-	cluster := start(t, 3, harness.Options{Binary: abs, Host: net.address, Command: net.exec})
-	site := nemesis.NewSite(&namespacedCluster{Processes: nemesis.NewProcesses(cluster), cluster: cluster, network: net}, nemesis.Options{})
+	cluster := e2e.Start(t, 3, harness.Options{Host: net.address, Command: net.exec})
+	processes := nemesis.NewProcesses(cluster.Cluster)
+	site := nemesis.NewSite(&namespacedCluster{Processes: processes, cluster: cluster, network: net}, nemesis.Options{})
 	r := &partialRun{partialCase: c, cluster: cluster, site: site, ackFiles: map[string][]string{}}
-	t.Cleanup(func() {
-		for _, w := range r.writers {
-			_ = w.Stop(0) // the case has failed already
-		}
-	})
 	r.awaitHealthy(t)
 	return r
 }
 
 func (r *partialRun) view(t *testing.T) (v nemesis.View) {
-	eventually(t, recoveryLimit, "a controller", func() bool {
+	e2e.Await(t, recoveryLimit, "a controller", func() error {
 		var err error
-		v, err = nemesis.NewProcesses(r.cluster).View(t.Context())
-		return err == nil && v.Controller > 0
+		v, err = nemesis.NewProcesses(r.cluster.Cluster).View(t.Context())
+		return e2e.Check(err == nil && v.Controller > 0, v, err)
 	})
 	return v
 }
@@ -251,7 +241,7 @@ func (r *partialRun) createTopics(t *testing.T) {
 	c, err := client.Connect(t.Context(), client.Options{Seeds: r.cluster.Bootstrap(), Timeout: recoveryLimit})
 	require.NoError(t, err)
 	defer c.Close()
-	for _, rule := range commitRules {
+	for _, rule := range bothRules {
 		created, err := c.CreateTopics(t.Context(), []client.NewTopic{{Name: rule, Partitions: -1, Replication: -1, Assignment: assignment,
 			Settings: []client.Setting{{Name: "commit.rule", Value: rule}}}}, client.ChangeOptions{})
 		require.NoError(t, err)
@@ -261,15 +251,12 @@ func (r *partialRun) createTopics(t *testing.T) {
 
 // startWriters gives every partition a client of its own, so that one partition cannot hide or cause the stall of another.
 func (r *partialRun) startWriters(t *testing.T) {
-	dir := t.TempDir()
-	for _, rule := range commitRules {
+	for _, rule := range bothRules {
 		for partition := range int32(len(r.leaders)) {
 			tag := fmt.Sprintf("%s%d", rule, len(r.ackFiles[rule]))
 			w := &timedWriter{rule: rule}
-			var err error
-			w.Writer, err = workload.StartWriter(workload.WriterOptions{Seeds: r.cluster.Bootstrap(), Topic: rule, Partition: &partition,
-				Tag: tag, File: filepath.Join(dir, tag), Rate: writeRate, Size: 100, Acked: w.noteAck})
-			require.NoError(t, err)
+			w.Writer = r.cluster.StartWriterWith(workload.WriterOptions{Topic: rule, Partition: &partition, Tag: tag, Rate: writeRate,
+				Size: 100, Acked: w.noteAck})
 			r.writers = append(r.writers, w)
 			r.ackFiles[rule] = append(r.ackFiles[rule], w.File)
 		}
@@ -314,7 +301,7 @@ func (r *partialRun) holdFault(t *testing.T) (outcomes []ruleOutcome) {
 	if r.fault.Link {
 		want.faulty = append(want.faulty, int32(r.peer))
 	}
-	for _, rule := range commitRules {
+	for _, rule := range bothRules {
 		var partitions [][]ack
 		for _, w := range r.writers {
 			if w.rule == rule {
@@ -340,8 +327,8 @@ func (r *partialRun) checkRecovery(t *testing.T) {
 	waiting.Wait()
 	r.stopWriters(t)
 	r.awaitHealthy(t)
-	for _, rule := range commitRules {
-		v := verifyTimeout(t, r.cluster, 20*time.Second, rule, r.ackFiles[rule]...)
+	for _, rule := range bothRules {
+		v := r.cluster.VerifyWithin(20*time.Second, rule, r.ackFiles[rule]...)
 		assert.Equal(t, "ok", v.Verdict, "topic %s: %+v", rule, v)
 		assert.Zero(t, v.Expired, "records of topic %s were deleted long before their retention ended", rule)
 	}

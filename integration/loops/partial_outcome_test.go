@@ -14,6 +14,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/torture/workload"
 	"cordwood/transport/client"
 )
@@ -77,7 +78,7 @@ type healthSample struct {
 }
 
 // checkHealth does what `cordwood health` does, with new connections.
-func checkHealth(ctx context.Context, cluster *harness.Cluster) healthSample {
+func checkHealth(ctx context.Context, cluster *e2e.Cluster) healthSample {
 	ctx, cancel := context.WithTimeout(ctx, healthTimeout)
 	defer cancel()
 	s := healthSample{interval: interval{from: time.Now()}}
@@ -91,7 +92,7 @@ func checkHealth(ctx context.Context, cluster *harness.Cluster) healthSample {
 }
 
 // sampleHealth returns the samples that were complete when ctx ended.
-func sampleHealth(ctx context.Context, cluster *harness.Cluster) (samples []healthSample) {
+func sampleHealth(ctx context.Context, cluster *e2e.Cluster) (samples []healthSample) {
 	for harness.Sleep(ctx, healthInterval) == nil {
 		s := checkHealth(ctx, cluster)
 		if ctx.Err() == nil {

@@ -3,7 +3,6 @@
 package loops
 
 import (
-	"encoding/json"
 	"fmt"
 	"os"
 	"strconv"
@@ -15,25 +14,25 @@ import (
 
 	"cordwood/fsm/metadata"
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/logstore/vfs"
 	"cordwood/transport/client"
 )
 
-func moveOf(t *testing.T, c *harness.Cluster, partition string) (move struct {
+func moveOf(t *testing.T, c *e2e.Cluster, partition string) (move struct {
 	Status   string
 	Replicas []int32
 	Progress []client.Progress
 }) {
 	t.Helper()
-	out := cordwood(t, c, []int{0}, "partition", "move", partition, "-o", "json")
-	require.NoError(t, json.Unmarshal([]byte(out), &move), out)
+	c.CLI("partition", "move", partition, "-o", "json").RequireExit(0).DecodeJSON(&move)
 	return move
 }
 
 // TestPlacementObeysLimits runs a throttled resize, a copy to a node without room, and the retirement of a lost node.
 func TestPlacementObeysLimits(t *testing.T) {
 	t.Parallel()
-	c := prepare(t, 4, harness.Options{Settings: "storage: { reserve_file: 1MiB }"})
+	c := e2e.Prepare(t, 4, harness.Options{Settings: "storage: { reserve_file: 1MiB }"})
 	tight := c.Node(3)
 	free, _, err := vfs.OS{}.Usage(tight.Dir)
 	require.NoError(t, err)
@@ -44,49 +43,46 @@ func TestPlacementObeysLimits(t *testing.T) {
 	require.NoError(t, c.Start())
 	allAlive(t, c)
 
-	cordwood(t, c, []int{0}, "node", "drain", "1")
-	cordwood(t, c, []int{0}, "node", "drain", "2")
-	cordwood(t, c, []int{0}, "node", "drain", "3")
-	cordwood(t, c, []int{0}, "topic", "create", "t", "-p", "2", "-r", "1")
+	c.CLI("node", "drain", "1").RequireExit(0)
+	c.CLI("node", "drain", "2").RequireExit(0)
+	c.CLI("node", "drain", "3").RequireExit(0)
+	c.CLI("topic", "create", "t", "-p", "2", "-r", "1").RequireExit(0)
 	require.Equal(t, []int32{4}, moveOf(t, c, "t/0").Replicas, "the other nodes are drained")
 	require.Equal(t, []int32{4}, moveOf(t, c, "t/1").Replicas)
 	fillEvenly(t, c, "t", 8<<20)
 
-	cordwood(t, c, []int{0}, "partition", "move", "t/0", "--to", "3")
-	eventually(t, time.Minute, "the copy pauses", func() bool {
+	c.CLI("partition", "move", "t/0", "--to", "3").RequireExit(0)
+	e2e.Await(t, time.Minute, "the copy pauses", func() error {
 		progress := moveOf(t, c, "t/0").Progress
-		return len(progress) == 1 && progress[0].Paused
+		return e2e.Check(len(progress) == 1 && progress[0].Paused, progress)
 	})
-	out, _ := try(t, c, "health")
-	require.Contains(t, out, "node 3 has paused")
-	paused, _, err := tight.Metric(t.Context(), "cordwood_paused_copies")
-	require.NoError(t, err)
-	require.EqualValues(t, 1, paused)
-	cordwood(t, c, []int{0}, "partition", "move", "t/0", "--cancel")
-	out, _ = try(t, c, "health")
-	require.NotContains(t, out, client.CopyPaused)
+	require.Contains(t, c.CLI("health").Output(), "node 3 has paused")
+	require.EqualValues(t, 1, e2e.Metric(t, tight, "cordwood_paused_copies"))
+	c.CLI("partition", "move", "t/0", "--cancel").RequireExit(0)
+	require.NotContains(t, c.CLI("health").Output(), client.CopyPaused)
 
 	began := time.Now()
-	cordwood(t, c, []int{0}, "topic", "alter", "t", "-r", "2", "--throttle", "2MiB")
-	eventually(t, time.Minute, "two replicas", func() bool {
-		return len(moveOf(t, c, "t/0").Replicas) == 2 && len(moveOf(t, c, "t/1").Replicas) == 2
+	c.CLI("topic", "alter", "t", "-r", "2", "--throttle", "2MiB").RequireExit(0)
+	e2e.Await(t, time.Minute, "two replicas", func() error {
+		first, second := moveOf(t, c, "t/0"), moveOf(t, c, "t/1")
+		return e2e.Check(len(first.Replicas) == 2 && len(second.Replicas) == 2, first, second)
 	})
 	require.Greater(t, time.Since(began), 3*time.Second, "8 MiB at 2 MiB/s")
 
-	cordwood(t, c, []int{0}, "topic", "create", "only", "-p", "1", "-r", "1", "-c", "recovery.policy=manual")
+	c.CLI("topic", "create", "only", "-p", "1", "-r", "1", "-c", "recovery.policy=manual").RequireExit(0)
 	fillEvenly(t, c, "only", 1<<20)
 	lost := c.Node(int(moveOf(t, c, "only/0").Replicas[0]))
 	require.NoError(t, lost.Kill())
-	fenced(t, c.Answering()[0], lost, time.Minute)
+	e2e.AwaitFenced(t, c.Answering()[0], lost, time.Minute)
 	decommission := []string{"node", "decommission", strconv.Itoa(lost.ID)}
 	refused(t, c, 7, "--accept-data-loss", append(decommission, "--yes")...)
 	refused(t, c, 2, "giving up its records of only/0 needs --yes", append(decommission, "--accept-data-loss")...)
 	done := operation(t, c, append(decommission, "--yes", "--accept-data-loss")...)
 	require.Equal(t, metadata.OperationDone, done.State)
 	require.Len(t, done.Abandoned, 1)
-	eventually(t, time.Minute, "health reports the loss", func() bool {
-		out, _ := try(t, c, "health")
-		return strings.Contains(out, "only/0: records from offset 0 may have been lost")
+	e2e.Await(t, time.Minute, "health reports the loss", func() error {
+		health := c.CLI("health")
+		return e2e.Check(strings.Contains(health.Output(), "only/0: records from offset 0 may have been lost"), health)
 	})
 	fillEvenly(t, c, "only", 1<<20)
 }

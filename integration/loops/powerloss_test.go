@@ -6,15 +6,17 @@ import (
 	"context"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/cluster/logmsg"
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/torture/workload"
 	"cordwood/logstore/vfs"
+	"cordwood/transport/client"
 )
 
 // commitKinds are all combinations of commit rule and durability.
@@ -35,11 +37,10 @@ const sessionDefault = 4 * time.Second
 // again once all nodes are back. An event must then name the records that may be lost, and no other may be. No step may need an
 // operator.
 func TestPowerLossEverywhereKeepsWhatIsOnDisk(t *testing.T) {
-	rng := random(t)
-	table := NewTable("round", "came back", "topic", "stopped unsafe", "loss from", "led again in", "acknowledged", "lost", "named lost",
+	rng := e2e.Random(t)
+	table := resultTable(t, "round", "came back", "topic", "stopped unsafe", "loss from", "led again in", "acknowledged", "lost", "named lost",
 		"verdict")
-	defer table.Print(os.Stdout)
-	for round := range *rounds {
+	for round := range e2e.Rounds(2) {
 		p := newPowerCut(t, rng, round%2 == 1)
 		p.run(t, rng)
 		for _, k := range commitKinds {
@@ -51,8 +52,8 @@ func TestPowerLossEverywhereKeepsWhatIsOnDisk(t *testing.T) {
 
 // powerCut is one round.
 type powerCut struct {
-	c      *harness.Cluster
-	mark   logMark
+	c      *e2e.Cluster
+	mark   e2e.LogMark
 	before map[string]*workload.Writer // by topic
 	after  map[string]*workload.Writer
 	late   *harness.Node // comes back once the durable topics are led again; nil: all nodes together
@@ -62,14 +63,14 @@ const cutPartitions = 2 // of each topic
 
 func newPowerCut(t *testing.T, rng *rand.Rand, staged bool) *powerCut {
 	t.Helper()
-	p := &powerCut{c: start(t, 3, harness.Options{Settings: "log: { level: debug }"}), // the level at which new leaders log
+	p := &powerCut{c: e2e.Start(t, 3, harness.Options{Settings: "log: { level: debug }"}), // the level at which new leaders log
 		before: map[string]*workload.Writer{}, after: map[string]*workload.Writer{}}
 	for _, k := range commitKinds {
-		topic(t, p.c, k.name(), cutPartitions, k.settings()...)
+		p.c.CreateTopic(k.name(), cutPartitions, k.settings()...)
 	}
 	for _, k := range commitKinds {
-		inSync(t, p.c, k.name())
-		p.before[k.name()] = write(t, p.c, k.name(), "before-"+k.name(), 150)
+		p.c.AwaitInSync(k.name())
+		p.before[k.name()] = p.c.StartWriter(k.name(), "before-"+k.name(), 150)
 	}
 	if staged {
 		p.late = p.c.Nodes[rng.IntN(3)]
@@ -84,7 +85,7 @@ func (p *powerCut) run(t *testing.T, rng *rand.Rand) {
 	for name, w := range p.before {
 		require.NoError(t, w.WaitAcked(ctx, 100+rng.IntN(200)), name)
 	}
-	p.mark = markLogs(t, p.c)
+	p.mark = p.c.MarkLogs()
 	require.NoError(t, p.c.Kill())
 	mode := vfs.CrashLose
 	if rng.IntN(2) == 0 {
@@ -109,30 +110,30 @@ func (p *powerCut) run(t *testing.T, rng *rand.Rand) {
 	}
 	require.NoError(t, p.c.WaitReady(ctx, 60*time.Second))
 	for _, k := range commitKinds {
-		inSync(t, p.c, k.name())
-		allTrusted(t, p.c, k.name())
-		p.after[k.name()] = write(t, p.c, k.name(), "after-"+k.name(), 150)
+		p.c.AwaitInSync(k.name())
+		p.c.AwaitCertified(k.name())
+		p.after[k.name()] = p.c.StartWriter(k.name(), "after-"+k.name(), 150)
 	}
 	for name, w := range p.after {
 		require.NoError(t, w.WaitAcked(ctx, 50), name)
 	}
-	require.Zero(t, metric(t, p.c, "cordwood_replicas_quarantined"), "no replica waits for an operator")
+	require.Zero(t, p.c.MetricSum("cordwood_replicas_quarantined"), "no replica waits for an operator")
 }
 
 // withoutTheLateOne checks that two of three nodes lead the topics that count from disk, and no others.
 func (p *powerCut) withoutTheLateOne(t *testing.T) {
 	t.Helper()
 	by := p.c.Answering()[0]
-	fenced(t, by, p.late, 30*time.Second)
+	e2e.AwaitFenced(t, by, p.late, 30*time.Second)
 	for _, k := range commitKinds {
 		if k.durability == "disk" {
-			waitPartitions(t, by, k.name(), 20*time.Second, "led by one of the two",
-				func(v partitionView) bool { return v.leader >= 0 && v.leader != p.late.ID })
+			e2e.AwaitPartitions(t, by, k.name(), 20*time.Second, "led by one of the two",
+				func(v client.Partition) bool { return v.Leader >= 0 && int(v.Leader) != p.late.ID })
 		}
 	}
 	for _, k := range commitKinds {
 		if k.durability == "memory" {
-			waitPartitions(t, by, k.name(), 20*time.Second, "nobody leads", func(v partitionView) bool { return v.leader < 0 })
+			e2e.AwaitPartitions(t, by, k.name(), 20*time.Second, "nobody leads", func(v client.Partition) bool { return v.Leader < 0 })
 		}
 	}
 }
@@ -140,18 +141,18 @@ func (p *powerCut) withoutTheLateOne(t *testing.T) {
 // checkTopic checks one topic and adds its row.
 func (p *powerCut) checkTopic(t *testing.T, k commitKind, round int, table *Table) {
 	t.Helper()
-	var lines []logLine
-	for _, l := range logsSince(t, p.c, p.mark) {
+	var lines []e2e.LogLine
+	for _, l := range p.c.LogsSince(p.mark) {
 		if l.Topic == k.name() || l.Kind == "BrokerRegistered" {
 			lines = append(lines, l)
 		}
 	}
 	unsafe := map[int]bool{}
-	for _, l := range events(lines, "PartitionOfflineUnsafe") {
+	for _, l := range e2e.Events(lines, "PartitionOfflineUnsafe") {
 		unsafe[l.Partition] = true
 	}
 	from := map[int]int64{}
-	for _, l := range events(lines, "DataLossPossible") {
+	for _, l := range e2e.Events(lines, "DataLossPossible") {
 		_, twice := from[l.Partition]
 		require.False(t, twice, "two loss events of %s/%d", k.name(), l.Partition)
 		from[l.Partition] = l.MayBeGoneFrom
@@ -164,7 +165,7 @@ func (p *powerCut) checkTopic(t *testing.T, k commitKind, round int, table *Tabl
 	if lost > 0 {
 		limit = 3 * time.Second
 	}
-	v := verifyTimeout(t, p.c, limit, k.name(), before.File, after.File)
+	v := p.c.VerifyWithin(limit, k.name(), before.File, after.File)
 	came, took := "together", ledAfter(t, lines, p.c, k)
 	if p.late != nil {
 		came = fmt.Sprintf("node %d late", p.late.ID)
@@ -188,12 +189,12 @@ func (p *powerCut) checkTopic(t *testing.T, k commitKind, round int, table *Tabl
 }
 
 // ledAfter is the time from the last registration that was needed to the first leader of the last partition.
-func ledAfter(t *testing.T, lines []logLine, c *harness.Cluster, k commitKind) (took time.Duration) {
+func ledAfter(t *testing.T, lines []e2e.LogLine, c *e2e.Cluster, k commitKind) (took time.Duration) {
 	t.Helper()
 	led := map[int]time.Time{}
 	var registered time.Time
 	for _, l := range lines {
-		if l.Msg != leading {
+		if l.Msg != logmsg.Leading {
 			continue
 		}
 		if _, ok := led[l.Partition]; !ok {
@@ -208,7 +209,7 @@ func ledAfter(t *testing.T, lines []logLine, c *harness.Cluster, k commitKind) (
 			last = at
 		}
 	}
-	for _, l := range events(lines, "BrokerRegistered") {
+	for _, l := range e2e.Events(lines, "BrokerRegistered") {
 		if l.Time.Before(last) && l.Time.After(registered) {
 			registered = l.Time
 		}

@@ -19,35 +19,32 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/logstore/vfs"
 )
-
-// durableTopics has one topic per commit rule, named after it.
-var durableTopics = []string{"isr", "quorum"}
 
 // TestPowerLossKeepsTransactionsWhole cuts the power of all nodes while producers of both protocol versions commit. Transaction n of a
 // producer writes n to every partition and commits offset n, so afterwards the offset determines the content of every partition.
 func TestPowerLossKeepsTransactionsWhole(t *testing.T) {
-	rng := random(t)
-	c := start(t, 3, harness.Options{})
-	for _, rule := range durableTopics {
-		topic(t, c, rule, cutPartitions, commitKind{rule, "disk"}.settings()...)
-		inSync(t, c, rule)
+	rng := e2e.Random(t)
+	c := e2e.Start(t, 3, harness.Options{})
+	for _, rule := range bothRules {
+		c.CreateTopic(rule, cutPartitions, commitKind{rule, "disk"}.settings()...)
+		c.AwaitInSync(rule)
 	}
 	counters := make([]*txnCounter, 8)
 	for i := range counters {
 		counters[i] = &txnCounter{id: fmt.Sprintf("counter-%d", i), v1: i%2 == 0}
 		counters[i].connect(t, c)
 	}
-	for round := range *rounds {
+	for round := range e2e.Rounds(2) {
 		killDuringCommits(t, c, counters, 10+rng.Int64N(10))
 		seed := rng.Uint64()
 		for _, n := range c.Nodes {
 			_, err := n.LosePower([]vfs.CrashMode{vfs.CrashLose, vfs.CrashTear}[round%2], seed)
 			require.NoError(t, err)
 		}
-		require.NoError(t, c.Start())
-		require.NoError(t, c.WaitReady(t.Context(), time.Minute))
+		c.StartAll(time.Minute)
 		for _, p := range counters {
 			p.connect(t, c)
 		}
@@ -59,7 +56,7 @@ func TestPowerLossKeepsTransactionsWhole(t *testing.T) {
 }
 
 // killDuringCommits kills all nodes once every counter has advanced by steps.
-func killDuringCommits(t *testing.T, c *harness.Cluster, counters []*txnCounter, steps int64) {
+func killDuringCommits(t *testing.T, c *e2e.Cluster, counters []*txnCounter, steps int64) {
 	t.Helper()
 	var running sync.WaitGroup
 	defer running.Wait()
@@ -71,7 +68,7 @@ func killDuringCommits(t *testing.T, c *harness.Cluster, counters []*txnCounter,
 		running.Go(func() { failed <- p.run(t.Context()) })
 	}
 	for _, p := range counters {
-		eventually(t, time.Minute, p.id+" commits", func() bool { return p.acked.Load() >= goal || len(failed) > 0 })
+		e2e.AwaitValue(t, time.Minute, p.id+" commits", p.acked.Load, func(acked int64) bool { return acked >= goal || len(failed) > 0 })
 	}
 	if len(failed) > 0 {
 		require.NoError(t, <-failed)
@@ -88,21 +85,18 @@ type txnCounter struct {
 }
 
 // connect starts a new producer, which ends the transaction of its predecessor.
-func (p *txnCounter) connect(t *testing.T, c *harness.Cluster) {
+func (p *txnCounter) connect(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	versions := kversion.V4_0_0()
 	if p.v1 {
 		versions = kversion.V3_9_0()
 	}
-	var err error
-	p.client, err = kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...), kgo.TransactionalID(p.id), kgo.MaxVersions(versions),
+	p.client = c.Client(kgo.TransactionalID(p.id), kgo.MaxVersions(versions),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.MetadataMinAge(50*time.Millisecond),
 		kgo.RequestRetries(600), kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }))
-	require.NoError(t, err)
-	t.Cleanup(p.client.Close)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	_, _, err = p.client.ProducerID(ctx)
+	_, _, err := p.client.ProducerID(ctx)
 	require.NoError(t, err)
 }
 
@@ -127,7 +121,7 @@ func (p *txnCounter) transact(ctx context.Context, n int64, end kgo.TransactionE
 		return err
 	}
 	var records []*kgo.Record
-	for _, name := range durableTopics {
+	for _, name := range bothRules {
 		for partition := range int32(cutPartitions) {
 			records = append(records, &kgo.Record{Topic: name, Partition: partition, Key: []byte(p.id), Value: strconv.AppendInt(nil, n, 10)})
 		}
@@ -162,7 +156,7 @@ func (p *txnCounter) commitOffset(ctx context.Context, n int64) error {
 		}
 	}
 	req := kmsg.TxnOffsetCommitRequest{TransactionalID: p.id, ProducerID: id, ProducerEpoch: epoch, Group: p.id, Generation: -1,
-		Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: durableTopics[0],
+		Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: bothRules[0],
 			Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{Offset: n, LeaderEpoch: -1}}}}}
 	resp, err := req.RequestWith(ctx, p.client)
 	if err != nil {
@@ -179,7 +173,7 @@ func (p *txnCounter) check(t *testing.T, read map[counterPartition][]string) {
 	offsets, err := kadm.NewClient(p.client).FetchOffsets(kadm.RequireStable(ctx), p.id)
 	require.NoError(t, err)
 	require.NoError(t, offsets.Error())
-	offset, _ := offsets.Lookup(durableTopics[0], 0)
+	offset, _ := offsets.Lookup(bothRules[0], 0)
 	acked := p.acked.Swap(offset.At)
 	t.Logf("%s: %d commits acknowledged, %d durable", p.id, acked, offset.At)
 	require.Contains(t, []int64{acked, acked + 1}, offset.At, "%s: only the commit in flight may have either outcome", p.id)
@@ -187,7 +181,7 @@ func (p *txnCounter) check(t *testing.T, read map[counterPartition][]string) {
 	for n := range offset.At {
 		want = append(want, strconv.FormatInt(n+1, 10))
 	}
-	for _, name := range durableTopics {
+	for _, name := range bothRules {
 		for partition := range int32(cutPartitions) {
 			require.Equal(t, want, read[counterPartition{p.id, name, partition}], "%s in %s/%d", p.id, name, partition)
 		}
@@ -200,17 +194,16 @@ type counterPartition struct {
 }
 
 // readCounters returns all committed values. It reads up to a sentinel in each partition, which an open transaction would hide.
-func readCounters(t *testing.T, c *harness.Cluster) map[counterPartition][]string {
+func readCounters(t *testing.T, c *e2e.Cluster) map[counterPartition][]string {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...), kgo.ConsumeTopics(durableTopics...),
+	client := c.Client(kgo.ConsumeTopics(bothRules...),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond), kgo.MetadataMinAge(50*time.Millisecond),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	require.NoError(t, err)
 	defer client.Close()
 	sentinel, unread := time.Now().String(), 0
-	for _, name := range durableTopics {
+	for _, name := range bothRules {
 		for partition := range int32(cutPartitions) {
 			require.NoError(t, client.ProduceSync(ctx, &kgo.Record{Topic: name, Partition: partition, Key: []byte(sentinel)}).FirstErr())
 			unread++

@@ -7,7 +7,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"os"
 	"slices"
 	"strings"
 	"testing"
@@ -22,7 +21,9 @@ import (
 
 	"cordwood/fsm/metadata"
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/torture/workload"
+	"cordwood/transport/client"
 )
 
 // TestPreviousVersionRunsBesideThisOne upgrades a cluster of each release node by node under load, rolls it back, upgrades it again
@@ -37,15 +38,14 @@ func upgradeFrom(t *testing.T, r release) {
 	opt := r.options(t)
 	opt.Binary = r.build(t)
 	opt.RaftSettings = []string{"snapshot_threshold: 16", "snapshot_interval: 200ms"} // each version loads the other's snapshots
-	table := NewTable("to", "node", "controller before", "controller after", "acknowledged")
-	defer table.Print(os.Stdout)
-	c := start(t, 3, opt)
-	topic(t, c, "isr", 3)
-	topic(t, c, "quorum", 3, "commit.rule=quorum")
-	assigned(t, c, "moving", [][]int{{1, 2}})
+	table := resultTable(t, "to", "node", "controller before", "controller after", "acknowledged")
+	c := e2e.Start(t, 3, opt)
+	c.CreateTopic("isr", 3)
+	c.CreateTopic("quorum", 3, "commit.rule=quorum")
+	c.CreateTopicOn("moving", [][]int32{{1, 2}})
 	writers := map[string]*workload.Writer{}
 	for _, name := range []string{"isr", "quorum", "moving"} {
-		writers[name] = write(t, c, name, "mixed", 100)
+		writers[name] = c.StartWriter(name, "mixed", 100)
 	}
 	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
 	defer cancel()
@@ -56,29 +56,29 @@ func upgradeFrom(t *testing.T, r release) {
 	progress := func() {
 		for name, w := range writers {
 			require.NoError(t, w.WaitAcked(ctx, 20))
-			inSync(t, c, name)
-			allTrusted(t, c, name)
+			c.AwaitInSync(name)
+			c.AwaitCertified(name)
 		}
 		if member != nil {
 			member.consumeAndCommit(ctx, t)
 		}
 	}
 	progress()
-	for _, to := range []struct{ name, binary string }{{"this", *binary}, {r.commit, opt.Binary}, {"this", *binary}} {
+	for _, to := range []struct{ name, binary string }{{"this", e2e.Binary(t)}, {r.commit, opt.Binary}, {"this", e2e.Binary(t)}} {
 		for _, n := range c.Nodes {
-			before := info(t, c).Controller
-			restartAs(t, n, to.binary)
+			before := c.Info().Controller
+			c.RestartAs(n, to.binary)
 			progress()
-			target := []int{n.ID%3 + 1, (n.ID+1)%3 + 1}
-			cordwood(t, c, []int{0}, "partition", "move", "moving/0", "--to", list(target))
+			target := []int32{int32(n.ID%3 + 1), int32((n.ID+1)%3 + 1)}
+			c.CLI("partition", "move", "moving/0", "--to", list(target)).RequireExit(0)
 			for _, each := range c.Nodes {
-				waitPartitions(t, each, "moving", time.Minute, "the reassignment",
-					func(v partitionView) bool { return v.settled() && slices.Equal(v.replicas, target) })
+				e2e.AwaitPartitions(t, each, "moving", time.Minute, "the reassignment",
+					func(v client.Partition) bool { return e2e.Settled(v) && slices.Equal(v.Replicas, target) })
 			}
-			table.Add(to.name, n.ID, before, info(t, c).Controller, writers["isr"].Acked())
+			table.Add(to.name, n.ID, before, c.Info().Controller, writers["isr"].Acked())
 			if to.name == "this" && r.level < metadata.TransactionsLevel {
 				find := &kmsg.FindCoordinatorRequest{CoordinatorType: 1, CoordinatorKeys: []string{"too-early"}}
-				rejected := request(t, n, 4, find).(*kmsg.FindCoordinatorResponse).Coordinators[0]
+				rejected := e2e.Request(t, n, 4, find).(*kmsg.FindCoordinatorResponse).Coordinators[0]
 				require.Equal(t, kerr.UnsupportedVersion.Code, rejected.ErrorCode)
 				require.Contains(t, *rejected.ErrorMessage, "cordwood cluster upgrade")
 			}
@@ -89,28 +89,27 @@ func upgradeFrom(t *testing.T, r release) {
 			}
 		}
 	}
-	cordwood(t, c, []int{0}, "cluster", "upgrade")
+	c.CLI("cluster", "upgrade").RequireExit(0)
 	for _, n := range c.Nodes {
-		eventually(t, 30*time.Second, "groups and compacted topics work", func() bool {
+		e2e.Await(t, 30*time.Second, "groups and compacted topics work", func() error {
 			errs := groupsLevelErrors(t, n, fmt.Sprintf("newest-%d", n.ID))
-			return errs[0] == "" && (errs[1] == "" || strings.Contains(errs[1], "already exists"))
+			return e2e.Check(errs[0] == "" && (errs[1] == "" || strings.Contains(errs[1], "already exists")), errs)
 		})
 	}
 	abortThenCommit(ctx, t, c)
-	restartAs(t, c.Nodes[0], *binary) // the new level requires the secret on every raft connection
+	c.RestartAs(c.Nodes[0], e2e.Binary(t)) // the new level requires the secret on every raft connection
 	progress()
 	for name, w := range writers {
-		v := stopped(t, c, name, w)
+		v := c.StopAndVerify(name, w)
 		require.Equal(t, "ok", v.Verdict, "%s: %+v", name, v)
 	}
 }
 
 // abortThenCommit checks that a read_committed consumer sees only the second of two transactions.
-func abortThenCommit(ctx context.Context, t *testing.T, c *harness.Cluster) {
-	topic(t, c, "transactional", 1, "retention.ms=-1") // a node that has this topic has the new level
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...), kgo.TransactionalID("upgraded"), kgo.DefaultProduceTopic("transactional"),
+func abortThenCommit(ctx context.Context, t *testing.T, c *e2e.Cluster) {
+	c.CreateTopic("transactional", 1, "retention.ms=-1") // a node that has this topic has the new level
+	cl := c.Client(kgo.TransactionalID("upgraded"), kgo.DefaultProduceTopic("transactional"),
 		kgo.ConsumeTopics("transactional"), kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.MetadataMinAge(100*time.Millisecond))
-	require.NoError(t, err)
 	defer cl.Close()
 	for _, value := range []string{"aborted", "committed"} {
 		require.NoError(t, cl.BeginTransaction())
@@ -128,23 +127,21 @@ type committingMember struct {
 	committed map[int32]int64
 }
 
-func joinAsAlice(t *testing.T, c *harness.Cluster) *committingMember {
+func joinAsAlice(t *testing.T, c *e2e.Cluster) *committingMember {
 	addAlice(t, c)
-	topic(t, c, "after-acls", 1) // a node that has this topic has the ACLs
-	cl, err := kgo.NewClient(kgo.SeedBrokers(c.BootstrapOf("login")...), kgo.MetadataMinAge(100*time.Millisecond),
+	c.CreateTopic("after-acls", 1) // a node that has this topic has the ACLs
+	cl := e2e.At(t, c.BootstrapOf("login")...).Client(kgo.MetadataMinAge(100*time.Millisecond),
 		kgo.SASL(scram.Auth{User: "alice", Pass: alicePassword}.AsSha512Mechanism()),
 		kgo.AlwaysRetryEOF(), // restarts also close connections that have not carried a request yet
 		kgo.ConsumerGroup("billing"), kgo.ConsumeTopics("isr"), kgo.DisableAutoCommit())
-	require.NoError(t, err)
-	t.Cleanup(cl.Close)
 	return &committingMember{client: cl, committed: map[int32]int64{}}
 }
 
 // fetchOffsets retries on connections that a restart closed. franz-go does not retry the FindCoordinator that precedes OffsetFetch.
 func (m *committingMember) fetchOffsets(ctx context.Context, t *testing.T, group string) (offsets kadm.OffsetResponses, err error) {
-	eventually(t, 30*time.Second, "a response to OffsetFetch", func() bool {
+	e2e.Await(t, 30*time.Second, "a response to OffsetFetch", func() error {
 		offsets, err = kadm.NewClient(m.client).FetchOffsets(ctx, group)
-		return !errors.Is(err, io.EOF)
+		return e2e.Check(!errors.Is(err, io.EOF), err)
 	})
 	return offsets, err
 }
@@ -170,7 +167,7 @@ func groupsLevelErrors(t *testing.T, n *harness.Node, topic string) (refused [2]
 	t.Helper()
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.CoordinatorKeys = []string{"billing"}
-	if at := request(t, n, 4, find).(*kmsg.FindCoordinatorResponse).Coordinators[0]; at.ErrorCode != 0 {
+	if at := e2e.Request(t, n, 4, find).(*kmsg.FindCoordinatorResponse).Coordinators[0]; at.ErrorCode != 0 {
 		refused[0] = *at.ErrorMessage
 	}
 	create := kmsg.NewPtrCreateTopicsRequest()
@@ -179,7 +176,7 @@ func groupsLevelErrors(t *testing.T, n *harness.Node, topic string) (refused [2]
 		Topic: topic, NumPartitions: 1, ReplicationFactor: 3,
 		Configs: []kmsg.CreateTopicsRequestTopicConfig{{Name: "cleanup.policy", Value: kmsg.StringPtr("compact")}},
 	}}
-	if made := request(t, n, 5, create).(*kmsg.CreateTopicsResponse).Topics[0]; made.ErrorCode != 0 {
+	if made := e2e.Request(t, n, 5, create).(*kmsg.CreateTopicsResponse).Topics[0]; made.ErrorCode != 0 {
 		refused[1] = *made.ErrorMessage
 	}
 	return refused

@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 )
 
 // TestFirstProgramOfTheReadmeWorks runs the Go lines of the README, with the address of a node of its own.
@@ -24,7 +25,7 @@ func TestFirstProgramOfTheReadmeWorks(t *testing.T) {
 	_, code, ok := strings.Cut(string(readme), "```go\n")
 	require.True(t, ok, "the README has a program")
 	code, _, _ = strings.Cut(code, "```")
-	c := start(t, 1, harness.Options{Settings: "topics: { auto_create: true }"})
+	c := e2e.Start(t, 1, harness.Options{Settings: "topics: { auto_create: true }"})
 	file := filepath.Join(t.TempDir(), "main.go")
 	code = strings.ReplaceAll(code, "localhost:19092", c.Bootstrap()[0])
 	require.NoError(t, os.WriteFile(file, []byte(program+"func main() {\n\tctx := context.Background()\n"+code+"}\n"), 0o644))
@@ -50,8 +51,7 @@ import (
 // TestComposeGuides runs the commands of the README and of the guides that use the compose cluster, in a compose project of its own.
 // Every command must succeed and print what its page shows.
 func TestComposeGuides(t *testing.T) {
-	bin, err := filepath.Abs(filepath.Dir(*binary))
-	require.NoError(t, err)
+	bin := filepath.Dir(e2e.Binary(t))
 	compose := cmp.Or(os.Getenv("COMPOSE"), "docker-compose")
 	shell := func(command string) ([]byte, error) {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute) // also runs in cleanup

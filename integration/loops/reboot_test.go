@@ -8,7 +8,6 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"testing"
@@ -16,8 +15,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/cluster/logmsg"
 	"cordwood/integration/harness"
-	"cordwood/integration/torture/workload"
+	"cordwood/integration/internal/e2e"
 	"cordwood/logstore/vfs"
 )
 
@@ -26,17 +26,16 @@ const leadAgainTimeout = 5 * time.Second // after the last node has registered
 // TestRebootedHostReportsWhatItLost cuts the power of all nodes at once, under load: unsynced bytes are lost and the boot id
 // changes. The nodes must recover by themselves and report which acknowledged records may be lost. No other may be lost.
 func TestRebootedHostReportsWhatItLost(t *testing.T) {
-	rng := random(t)
-	table := NewTable("round", "nodes", "flushed every", "unsynced bytes", "files cut", "undone", "leads again", "loss from", "acknowledged",
-		"lost", "verdict")
-	defer table.Print(os.Stdout)
-	for round := range *rounds {
+	rng := e2e.Random(t)
+	table := resultTable(t, "round", "nodes", "flushed every", "unsynced bytes", "files cut", "undone", "leads again", "loss from",
+		"acknowledged", "lost", "verdict")
+	for round := range e2e.Rounds(1) {
 		for i, nodes := range []int{3, 1} {
 			mode, unsynced := vfs.CrashLose, "all gone"
 			if (round+i)%2 == 1 {
 				mode, unsynced = vfs.CrashTear, "torn"
 			}
-			r := reboot{c: start(t, nodes, harness.Options{Settings: "log: { level: debug }"}), // the level at which new leaders log
+			r := reboot{c: e2e.Start(t, nodes, harness.Options{Settings: "log: { level: debug }"}), // the level at which new leaders log
 				round: round, partitions: 3, mode: mode, seed: rng.Uint64()}
 			flush := "never"
 			if rng.IntN(3) > 0 { // so that some of the records are synced
@@ -51,7 +50,7 @@ func TestRebootedHostReportsWhatItLost(t *testing.T) {
 
 // reboot is one round.
 type reboot struct {
-	c          *harness.Cluster
+	c          *e2e.Cluster
 	round      int
 	partitions int
 	mode       vfs.CrashMode
@@ -60,7 +59,7 @@ type reboot struct {
 	cut, undone int
 	took        time.Duration // from the last registration to the last partition's leader
 	from        map[int]int64 // offsets that the events named, by partition
-	v           verdict
+	v           e2e.Verified
 }
 
 func (r *reboot) run(t *testing.T, rng *rand.Rand, flush string) {
@@ -69,14 +68,14 @@ func (r *reboot) run(t *testing.T, rng *rand.Rand, flush string) {
 	if d, err := time.ParseDuration(flush); err == nil {
 		settings = append(settings, fmt.Sprintf("flush.ms=%d", d.Milliseconds()))
 	}
-	topic(t, c, "loop", r.partitions, settings...)
-	inSync(t, c, "loop")
+	c.CreateTopic("loop", r.partitions, settings...)
+	c.AwaitInSync("loop")
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 
-	before := r.write(t, "before", 0)
+	before := c.StartWriter("loop", fmt.Sprintf("r%dbefore", r.round), 500)
 	require.NoError(t, before.WaitAcked(ctx, 100+rng.IntN(3000)))
-	mark := markLogs(t, c)
+	mark := c.MarkLogs()
 	require.NoError(t, c.Kill())
 	_ = before.Stop(time.Millisecond) // open requests have no outcome
 	for _, n := range c.Nodes {
@@ -85,36 +84,27 @@ func (r *reboot) run(t *testing.T, rng *rand.Rand, flush string) {
 		r.cut += len(d.Cut)
 		r.undone += len(d.Undone)
 	}
-	require.NoError(t, c.Start())
-	require.NoError(t, c.WaitReady(ctx, 60*time.Second))
-	inSync(t, c, "loop")
-	after := r.write(t, "after", 1)
+	c.StartAll(60 * time.Second)
+	c.AwaitInSync("loop")
+	after := c.StartWriter("loop", fmt.Sprintf("r%dafter", r.round), 500)
 	require.NoError(t, after.WaitAcked(ctx, 200))
 	require.NoError(t, after.Stop(30*time.Second))
 	require.Empty(t, after.Errors(), "the cluster serves")
 
-	lines := logsSince(t, c, mark)
+	lines := c.LogsSince(mark)
 	r.read(t, lines)
 	require.LessOrEqual(t, r.took, leadAgainTimeout)
-	require.Zero(t, metric(t, c, "cordwood_replicas_quarantined"), "no replica waits for an operator")
+	require.Zero(t, c.MetricSum("cordwood_replicas_quarantined"), "no replica waits for an operator")
 
 	lost := lostFrom(t, before.File, r.from)
-	r.v = verifyTimeout(t, c, 3*time.Second, "loop", before.File, after.File)
+	r.v = c.VerifyWithin(3*time.Second, "loop", before.File, after.File)
 	require.Equal(t, lost, r.v.Lost, "gone is what the events named: %v of %d records acknowledged before", r.from, before.Acked())
 	require.Zero(t, r.v.Duplicated+r.v.Reordered, "%+v", r.v)
 	require.Equal(t, before.Acked()+after.Acked(), r.v.Acknowledged)
 }
 
-func (r *reboot) write(t *testing.T, tag string, n int) *workload.Writer {
-	t.Helper()
-	w, err := workload.StartWriter(workload.WriterOptions{Seeds: r.c.Bootstrap(), Topic: "loop", Tag: fmt.Sprintf("r%d%s", r.round, tag),
-		File: filepath.Join(t.TempDir(), fmt.Sprintf("acked-%d", n)), Rate: 500, Size: 200})
-	require.NoError(t, err)
-	return w
-}
-
 // read finds in the logs when each partition had a leader again, and what the loss events named.
-func (r *reboot) read(t *testing.T, lines []logLine) {
+func (r *reboot) read(t *testing.T, lines []e2e.LogLine) {
 	t.Helper()
 	r.from = map[int]int64{}
 	registered := map[int]time.Time{}
@@ -127,7 +117,7 @@ func (r *reboot) read(t *testing.T, lines []logLine) {
 			_, twice := r.from[l.Partition]
 			require.False(t, twice, "two loss events of partition %d", l.Partition)
 			r.from[l.Partition] = l.MayBeGoneFrom
-		case l.Msg == leading && l.Topic == "loop":
+		case l.Msg == logmsg.Leading && l.Topic == "loop":
 			if _, ok := led[l.Partition]; !ok {
 				led[l.Partition] = l.Time
 			}
@@ -164,22 +154,4 @@ func lostFrom(t *testing.T, file string, from map[int]int64) (n int) {
 		}
 	}
 	return n
-}
-
-// metric sums a metric without labels over all nodes. Every node must have it.
-func metric(t *testing.T, c *harness.Cluster, name string) (sum float64) {
-	t.Helper()
-	for _, n := range c.Nodes {
-		sum += metricOf(t, n, name)
-	}
-	return sum
-}
-
-// metricOf returns one series of one node, which must have it.
-func metricOf(t *testing.T, n *harness.Node, series string) float64 {
-	t.Helper()
-	v, ok, err := n.Metric(t.Context(), series)
-	require.NoError(t, err)
-	require.True(t, ok, "node %d has no %s", n.ID, series)
-	return v
 }

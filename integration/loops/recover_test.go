@@ -4,7 +4,6 @@ package loops
 
 import (
 	"context"
-	"os/exec"
 	"strings"
 	"testing"
 	"time"
@@ -12,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/torture/workload"
 )
 
@@ -20,47 +20,46 @@ import (
 func TestClusterGoesOnWithItsLastDisk(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	c := start(t, 3, harness.Options{})
+	c := e2e.Start(t, 3, harness.Options{})
 	left, gone, back := c.Nodes[2], c.Nodes[0], c.Nodes[1]
 	writers := map[string]*workload.Writer{}
 	for _, rule := range bothRules {
-		topic(t, c, rule, 3, "commit.rule="+rule)
-		inSync(t, c, rule)
-		writers[rule] = write(t, c, rule, rule, 200)
+		c.CreateTopic(rule, 3, "commit.rule="+rule)
+		c.AwaitInSync(rule)
+		writers[rule] = c.StartWriter(rule, rule, 200)
 	}
 	for _, w := range writers {
 		require.NoError(t, w.WaitAcked(ctx, 300))
 		require.NoError(t, w.Stop(30*time.Second))
 	}
 	for _, rule := range bothRules {
-		inSync(t, c, rule)
+		c.AwaitInSync(rule)
 	}
 	require.NoError(t, c.Kill())
 	old := copyData(t, back)
 	require.NoError(t, gone.Wipe())
 	require.NoError(t, back.Wipe())
 
-	run := func(ok bool, args ...string) string {
-		out, err := exec.Command(*binary, args...).CombinedOutput()
-		require.Equal(t, ok, err == nil, string(out))
-		return string(out)
+	recoverLeft := func(flags ...string) e2e.Result {
+		return e2e.At(t).CLI(append([]string{"cluster", "recover", "--data", left.DataDir()}, flags...)...)
 	}
-	run(false, "cluster", "recover", "--data", left.DataDir())
-	output := run(false, "cluster", "recover", "--data", left.DataDir(), "--accept-loss", "1000")
+	require.NotZero(t, recoverLeft().Code)
+	refused := recoverLeft("--accept-loss", "1000")
+	require.NotZero(t, refused.Code)
+	output := refused.Output()
 	require.Contains(t, output, "nothing was changed")
 	_, number, _ := strings.Cut(output, "error: ")
 	number, _, _ = strings.Cut(number, " partition")
 	t.Log(output)
-	t.Log(run(true, "cluster", "recover", "--data", left.DataDir(), "--accept-loss", number))
+	t.Log(recoverLeft("--accept-loss", number).RequireExit(0).Output())
 
-	require.NoError(t, c.Start())
-	require.NoError(t, c.WaitReady(ctx, 60*time.Second))
+	c.StartAll(60 * time.Second)
 	for _, rule := range bothRules {
-		inSync(t, c, rule)
-		allTrusted(t, c, rule)
-		w := write(t, c, rule, "after", 200)
+		c.AwaitInSync(rule)
+		c.AwaitCertified(rule)
+		w := c.StartWriter(rule, "after", 200)
 		require.NoError(t, w.WaitAcked(ctx, 100))
-		v := stopped(t, c, rule, w, writers[rule].File)
+		v := c.StopAndVerify(rule, w, writers[rule].File)
 		require.Equal(t, "ok", v.Verdict, "%s: %+v", rule, v)
 	}
 

@@ -6,8 +6,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"strconv"
 	"strings"
 	"sync"
@@ -19,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 )
 
 const (
@@ -33,18 +32,15 @@ const (
 // default settings.
 func TestCutOffLeaderRedirectsClients(t *testing.T) {
 	needNamespaces(t)
-	rng := random(t)
-	table := NewTable("round", "cut off", "replaced in", "then acknowledged in", "then consumed in")
-	defer table.Print(os.Stdout)
+	rng := e2e.Random(t)
+	table := resultTable(t, "round", "cut off", "replaced in", "then acknowledged in", "then consumed in")
 	nw := newNetwork(t, 3)
-	abs, err := filepath.Abs(*binary)
-	require.NoError(t, err)
-	c := start(t, 3, harness.Options{Binary: abs, Host: nw.address, Command: nw.exec})
-	topic(t, c, "loop", 3)
+	c := e2e.Start(t, 3, harness.Options{Host: nw.address, Command: nw.exec})
+	c.CreateTopic("loop", 3)
 	var acked, consumed []time.Duration
-	for round := range *rounds {
+	for round := range e2e.Rounds(1) {
 		for _, kind := range []string{"leader", "leader and controller"} {
-			inSync(t, c, "loop")
+			c.AwaitInSync("loop")
 			f := armed(t, c, kind, rng.IntN(3))
 			var partition int32
 			for p := range f.led {
@@ -74,38 +70,34 @@ func TestCutOffLeaderRedirectsClients(t *testing.T) {
 			require.NoError(t, c.WaitReady(t.Context(), 30*time.Second))
 		}
 	}
-	fmt.Printf("after the election, acknowledged: %s; consumed: %s\n", Spread(acked), Spread(consumed))
+	t.Logf("after the election, acknowledged: %s; consumed: %s", Spread(acked), Spread(consumed))
 }
 
 // TestCutOffLeaderServesCommittedRecords pauses two of three nodes, which the third cannot tell from being cut off. A new consumer must
 // still find it and read.
 func TestCutOffLeaderServesCommittedRecords(t *testing.T) {
-	c := start(t, 3, harness.Options{})
+	c := e2e.Start(t, 3, harness.Options{})
 	last := c.Nodes[0]
-	assigned(t, c, "loop", [][]int{{1, 2, 3}})
-	inSync(t, c, "loop")
-	eventually(t, 30*time.Second, "node 1 leads", func() bool { return describe(t, c, "loop")[0].Leader == last.ID })
+	c.CreateTopicOn("loop", [][]int32{{1, 2, 3}})
+	c.AwaitInSync("loop")
+	e2e.Await(t, 30*time.Second, "node 1 leads", func() error {
+		p := c.Partitions("loop")[0]
+		return e2e.Check(int(p.Leader) == last.ID, p)
+	})
 	e := newEcho(t, c, 0)
 	r := <-e.send(t.Context())
 	e.verify(t, r)
 	e.close()
 
-	mark := markLogs(t, c)
+	mark := c.MarkLogs()
 	for _, n := range c.Nodes[1:] {
 		require.NoError(t, n.Pause())
 	}
-	eventually(t, 30*time.Second, "node 1 redirects clients", func() bool {
-		for _, l := range logsSince(t, c, mark) {
-			if l.from == last && strings.Contains(l.Msg, "redirecting the clients") {
-				return true
-			}
-		}
-		return false
+	c.AwaitLog(mark, 30*time.Second, "node 1 redirects clients", func(l e2e.LogLine) bool {
+		return l.Node == last && strings.Contains(l.Msg, "redirecting the clients")
 	})
-	consumer, err := kgo.NewClient(kgo.SeedBrokers(last.External), kgo.Dialer(dialOnly(last)), kgo.MetadataMinAge(100*time.Millisecond),
+	consumer := e2e.At(t, last.External).Client(kgo.Dialer(dialOnly(last)), kgo.MetadataMinAge(100*time.Millisecond),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"loop": {0: kgo.NewOffset().AtStart()}}))
-	require.NoError(t, err)
-	defer consumer.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), redirectTimeout)
 	defer cancel()
 	var got []*kgo.Record
@@ -123,16 +115,11 @@ type echo struct {
 	next               int64 // the offset of the next record
 }
 
-func newEcho(t *testing.T, c *harness.Cluster, partition int32) *echo {
+func newEcho(t *testing.T, c *e2e.Cluster, partition int32) *echo {
 	t.Helper()
-	e := &echo{partition: partition, next: describe(t, c, "loop")[partition].HighWatermark}
-	var err error
-	e.producer, err = kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...), kgo.RecordPartitioner(kgo.ManualPartitioner()))
-	require.NoError(t, err)
-	e.consumer, err = kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...),
-		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"loop": {partition: kgo.NewOffset().At(e.next)}}))
-	require.NoError(t, err)
-	t.Cleanup(e.close)
+	e := &echo{partition: partition, next: c.Partitions("loop")[partition].HighWatermark}
+	e.producer = c.Client(kgo.RecordPartitioner(kgo.ManualPartitioner()))
+	e.consumer = c.Client(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"loop": {partition: kgo.NewOffset().At(e.next)}}))
 	return e
 }
 
@@ -191,7 +178,7 @@ func (n *network) cutFromNodes(t *testing.T, id, nodes int) {
 			others = append(others, n.address(other))
 		}
 	}
-	run(t, "ip", "netns", "exec", n.space(id), "nft", fmt.Sprintf(
+	e2e.Exec(t, "ip", "netns", "exec", n.space(id), "nft", fmt.Sprintf(
 		"add table inet cut; add chain inet cut in { type filter hook input priority 0; }; "+
 			"add chain inet cut out { type filter hook output priority 0; }; "+
 			"add rule inet cut in ip saddr { %[1]s } drop; add rule inet cut out ip daddr { %[1]s } drop", strings.Join(others, ", ")))

@@ -7,7 +7,6 @@ import (
 	"flag"
 	"fmt"
 	"os"
-	"os/exec"
 	"path/filepath"
 	"slices"
 	"strings"
@@ -16,10 +15,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/fsm/metadata"
-	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/transport/client"
 )
 
@@ -39,21 +37,19 @@ func TestReleasedDataOpens(t *testing.T) {
 			opt := r.options(t)
 			opt.Dir = t.TempDir()
 			opt.Settings += "\ngroups: { offsets_retention: 36500d }" // the sample gets older every day
-			c := prepare(t, 3, opt)
-			runTar(t, "-xzf", filepath.Join(sample, "data.tar.gz"), "-C", opt.Dir)
-			require.NoError(t, c.Start())
-			require.NoError(t, c.WaitReady(t.Context(), time.Minute))
+			c := e2e.Prepare(t, 3, opt)
+			e2e.Exec(t, "tar", "-xzf", filepath.Join(sample, "data.tar.gz"), "-C", opt.Dir)
+			c.StartAll(time.Minute)
 			require.Equal(t, string(want), contents(t, c, r))
 
-			cordwood(t, c, []int{0}, "cluster", "upgrade")
+			c.CLI("cluster", "upgrade").RequireExit(0)
 			stopNodes(t, c)
-			require.NoError(t, c.Start())
-			require.NoError(t, c.WaitReady(t.Context(), time.Minute))
+			c.StartAll(time.Minute)
 			require.Equal(t, string(want), contents(t, c, r))
 			for _, name := range []string{"isr", "quorum"} {
 				acked := filepath.Join(t.TempDir(), "acked")
-				cordwood(t, c, []int{0}, "produce", name, "--count", "10", "--tag", "new", "--acks", "all", "--acked", acked)
-				require.Equal(t, verdict{Acknowledged: 10, Found: 10, Verdict: "ok"}, verify(t, c, name, acked))
+				c.CLI("produce", name, "--count", "10", "--tag", "new", "--acks", "all", "--acked", acked).RequireExit(0)
+				require.Equal(t, e2e.Verified{Acknowledged: 10, Found: 10, Verdict: "ok"}, c.Verify(name, acked))
 			}
 		})
 	}
@@ -66,26 +62,27 @@ func recordSample(t *testing.T, r release, sample string) {
 	if r.level >= metadata.AccessLevel {
 		opt.Settings += "\nstorage: { compaction_interval: 200ms }"
 	}
-	c := start(t, 3, opt)
-	run := func(command string) { cordwood(t, c, []int{0}, strings.Fields(command)...) }
-	topic(t, c, "isr", 2, "retention.ms=-1", "min.insync.replicas=2")
-	topic(t, c, "quorum", 2, "retention.ms=-1", "commit.rule=quorum", "commit.durability=disk")
+	c := e2e.Start(t, 3, opt)
+	run := func(command string) { c.CLI(strings.Fields(command)...).RequireExit(0) }
+	c.CreateTopic("isr", 2, "retention.ms=-1", "min.insync.replicas=2")
+	c.CreateTopic("quorum", 2, "retention.ms=-1", "commit.rule=quorum", "commit.durability=disk")
 	for i, codec := range []string{"none", "gzip", "snappy", "lz4", "zstd"} {
 		for _, name := range []string{"isr", "quorum"} {
 			run(fmt.Sprintf("produce %s --count 6 --size 40 --acks all -k k{n} --tag %s --compression %[2]s", name, codec))
 		}
 		if i < len(c.Nodes) { // several leader epochs in each log
-			restartAs(t, c.Nodes[i], opt.Binary)
-			inSync(t, c, "isr")
-			allTrusted(t, c, "quorum")
+			c.RestartAs(c.Nodes[i], opt.Binary)
+			c.AwaitInSync("isr")
+			c.AwaitCertified("quorum")
 		}
 	}
 	if r.level >= metadata.AccessLevel {
-		topic(t, c, "compacted", 1, "cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0.01")
+		c.CreateTopic("compacted", 1, "cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0.01")
 		run("produce compacted --count 5 --size 20 -k k{n} --tag old")
 		run("produce compacted --count 3 --size 20 -k k{n} --tag new")
-		eventually(t, time.Minute, "compaction removes the old values", func() bool {
-			return strings.Count(cordwood(t, c, []int{0}, "consume", "compacted", "-O", "beginning", "-e"), "\n") == 5
+		e2e.Await(t, time.Minute, "compaction removes the old values", func() error {
+			values := c.CLI("consume", "compacted", "-O", "beginning", "-e").RequireExit(0).Stdout
+			return e2e.Check(strings.Count(values, "\n") == 5, values)
 		})
 		run("consume isr -g billing -O beginning -n 20")
 		run("consume quorum -g shipping -O beginning -n 30")
@@ -99,11 +96,11 @@ func recordSample(t *testing.T, r release, sample string) {
 	require.NoError(t, os.MkdirAll(sample, 0o755))
 	require.NoError(t, os.WriteFile(filepath.Join(sample, "data.txt"), []byte(contents(t, c, r)), 0o644))
 	stopNodes(t, c)
-	runTar(t, "-czf", filepath.Join(sample, "data.tar.gz"), "-C", opt.Dir, "--numeric-owner", "--exclude=*reserve*",
+	e2e.Exec(t, "tar", "-czf", filepath.Join(sample, "data.tar.gz"), "-C", opt.Dir, "--numeric-owner", "--exclude=*reserve*",
 		"n1/data", "n2/data", "n3/data")
 }
 
-func stopNodes(t *testing.T, c *harness.Cluster) {
+func stopNodes(t *testing.T, c *e2e.Cluster) {
 	errs := make(chan error)
 	for _, n := range c.Nodes {
 		go func() { errs <- n.Stop(time.Minute) }()
@@ -113,30 +110,24 @@ func stopNodes(t *testing.T, c *harness.Cluster) {
 	}
 }
 
-func runTar(t *testing.T, args ...string) {
-	out, err := exec.CommandContext(t.Context(), "tar", args...).CombinedOutput()
-	require.NoError(t, err, "%s", out)
-}
-
 // contents lists everything that clients stored in the cluster, in sorted lines.
-func contents(t *testing.T, c *harness.Cluster, r release) string {
+func contents(t *testing.T, c *e2e.Cluster, r release) string {
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	admin, err := kadm.NewOptClient(kgo.SeedBrokers(c.Bootstrap()...))
-	require.NoError(t, err)
+	admin := kadm.NewClient(c.Client())
 	defer admin.Close()
-	lines := []string{"cluster " + info(t, c).ClusterID}
+	lines := []string{"cluster " + c.Info().ClusterID}
 	add := func(format string, args ...any) { lines = append(lines, fmt.Sprintf(format, args...)) }
 
 	topics, err := admin.ListTopics(ctx)
 	require.NoError(t, err)
 	for name, detail := range topics {
-		inSync(t, c, name)
-		allTrusted(t, c, name)
+		c.AwaitInSync(name)
+		c.AwaitCertified(name)
 		for _, p := range detail.Partitions {
 			add("partition %s/%d id %s replicas %v", name, p.Partition, detail.ID, p.Replicas)
 		}
-		records := cordwood(t, c, []int{0}, "consume", name, "-O", "beginning", "-e", "-f", `%p %o %e %m %k %h %v\n`)
+		records := c.CLI("consume", name, "-O", "beginning", "-e", "-f", `%p %o %e %m %k %h %v\n`).RequireExit(0).Stdout
 		for line := range strings.Lines(records) {
 			add("record %s/%q", name, line)
 		}
@@ -152,7 +143,7 @@ func contents(t *testing.T, c *harness.Cluster, r release) string {
 	}
 	if r.level >= metadata.TransactionsLevel {
 		add("committed %q",
-			cordwood(t, c, []int{0}, "consume", "transactional", "-O", "beginning", "-e", "--isolation-level", "read_committed"))
+			c.CLI("consume", "transactional", "-O", "beginning", "-e", "--isolation-level", "read_committed").RequireExit(0).Stdout)
 	}
 	if r.level >= metadata.AccessLevel {
 		for _, group := range []string{"billing", "shipping"} {
@@ -163,7 +154,7 @@ func contents(t *testing.T, c *harness.Cluster, r release) string {
 			})
 		}
 		for _, kind := range []string{"user", "acl", "quota"} {
-			add("%ss %s", kind, strings.Join(strings.Fields(cordwood(t, c, []int{0}, kind, "list", "-o", "json")), " "))
+			add("%ss %s", kind, strings.Join(strings.Fields(c.CLI(kind, "list", "-o", "json").RequireExit(0).Stdout), " "))
 		}
 		alice, err := client.Security{User: "alice", Password: alicePassword}.Open(c.Nodes[0].More["login"])
 		require.NoError(t, err)

@@ -3,17 +3,17 @@
 package loops
 
 import (
-	"context"
+	"crypto/rand"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"cordwood/fsm/metadata"
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 )
 
 // release is a commit whose clusters must upgrade to this build.
@@ -26,7 +26,7 @@ var releases = []release{{"55a8a71", metadata.QuorumLevel}, {"02c3329", metadata
 
 // options configure a cluster secret, and authentication and ACLs if the release has them.
 func (r release) options(t *testing.T) harness.Options {
-	opt := withSASL(t)
+	opt := e2e.WithSASL(t)
 	if r.level < metadata.AccessLevel {
 		opt.Listeners, opt.Settings = nil, ""
 	}
@@ -43,33 +43,23 @@ func (r release) build(t *testing.T) string {
 	}
 	dir := t.TempDir()
 	archive := filepath.Join(dir, "source.tar")
-	out, err := exec.CommandContext(t.Context(), "git", "-C", "../..", "archive", "-o", archive, r.commit).CombinedOutput()
-	require.NoError(t, err, "release %s: %s", r.commit, out)
-	runTar(t, "-xf", archive, "-C", dir)
+	e2e.Exec(t, "git", "-C", "../..", "archive", "-o", archive, r.commit)
+	e2e.Exec(t, "tar", "-xf", archive, "-C", dir)
+	unfinished := bin + "." + rand.Text() // other tests, also in other processes, must never find a partial file
 	build := exec.CommandContext(t.Context(), "go", "build", "-C", dir, "-trimpath", "-buildvcs=false",
-		"-ldflags", "-s -w -X main.version=v0.1.0+"+r.commit, "-o", bin, "./cmd/cordwood")
+		"-ldflags", "-s -w -X main.version=v0.1.0+"+r.commit, "-o", unfinished, "./cmd/cordwood")
 	build.Env = append(os.Environ(), "CGO_ENABLED=0", "GOFLAGS=-tags=hashicorpmetrics")
-	out, err = build.CombinedOutput()
+	out, err := build.CombinedOutput()
 	require.NoError(t, err, "%s", out)
+	require.NoError(t, os.Rename(unfinished, bin))
 	return bin
-}
-
-// restartAs stops a node gracefully and starts it with the given binary.
-func restartAs(t *testing.T, n *harness.Node, binary string) {
-	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
-	require.NoError(t, n.Stop(30*time.Second))
-	n.Use(binary)
-	require.NoError(t, n.Start())
-	require.NoError(t, n.WaitReady(ctx))
 }
 
 const alicePassword = "correct horse"
 
 // addAlice creates a user who may consume the topic isr in the group billing, and nothing else.
-func addAlice(t *testing.T, c *harness.Cluster) {
+func addAlice(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
-	cordwood(t, c, []int{0}, "user", "add", "alice", "--new-password-file", secretFile(t, alicePassword))
-	cordwood(t, c, []int{0}, "acl", "add", "--user", "alice", "--consumer", "--topic", "isr", "--group", "billing")
+	c.CLI("user", "add", "alice", "--new-password-file", e2e.SecretFile(t, alicePassword)).RequireExit(0)
+	c.CLI("acl", "add", "--user", "alice", "--consumer", "--topic", "isr", "--group", "billing").RequireExit(0)
 }

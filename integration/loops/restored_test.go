@@ -20,7 +20,9 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/torture/workload"
+	"cordwood/transport/client"
 )
 
 // restoreSuspected is what /readyz says of a node that waits because its data directory is not as it left it.
@@ -30,24 +32,23 @@ const restoreSuspected = "the data directory is not as this node left it"
 // a node that was away since. These two are a majority without the newest records, topics and leader epochs. They must wait for the
 // third, which has everything.
 func TestRestoredNodeLosesNothing(t *testing.T) {
-	rng := random(t)
-	table := NewTable("round", "restored from", "waited", "ready in", "acknowledged", "lost", "verdict")
-	defer table.Print(os.Stdout)
-	for round := range *rounds {
+	rng := e2e.Random(t)
+	table := resultTable(t, "round", "restored from", "waited", "ready in", "acknowledged", "lost", "verdict")
+	for round := range e2e.Rounds(1) {
 		for _, from := range []string{lastProcess, earlierProcess, inPlace, volume} {
-			c := prepare(t, 3, harness.Options{})
+			c := e2e.Prepare(t, 3, harness.Options{})
 			if from == volume && !volumes(t, c) {
 				continue
 			}
 			r := restoredOf(t, c, rng)
 			r.run(t, from)
 			for _, rule := range bothRules {
-				v := verify(t, r.c, rule, r.writers[rule].File)
+				v := r.c.Verify(rule, r.writers[rule].File)
 				table.Add(round, from, r.waited, r.ready, v.Acknowledged, v.Lost, v.Verdict)
 				require.Equal(t, "ok", v.Verdict, "%+v", v)
 				require.Equal(t, r.writers[rule].Acked(), v.Acknowledged)
 			}
-			require.Empty(t, events(logsSince(t, r.c, r.mark), "DataLossPossible"), "nothing is lost, and nothing is said to be")
+			require.Empty(t, e2e.Events(r.c.LogsSince(r.mark), "DataLossPossible"), "nothing is lost, and nothing is said to be")
 			require.NoError(t, r.c.Close())
 		}
 	}
@@ -63,8 +64,8 @@ const (
 
 // restored is one round.
 type restored struct {
-	c                    *harness.Cluster
-	mark                 logMark
+	c                    *e2e.Cluster
+	mark                 e2e.LogMark
 	writers              map[string]*workload.Writer // by rule
 	away, copied, holder *harness.Node
 	waited, ready        time.Duration
@@ -72,23 +73,22 @@ type restored struct {
 
 func newRestored(t *testing.T, rng *rand.Rand) *restored {
 	t.Helper()
-	return restoredOf(t, prepare(t, 3, harness.Options{}), rng)
+	return restoredOf(t, e2e.Prepare(t, 3, harness.Options{}), rng)
 }
 
 // restoredOf starts a cluster and writes to it.
-func restoredOf(t *testing.T, c *harness.Cluster, rng *rand.Rand) *restored {
+func restoredOf(t *testing.T, c *e2e.Cluster, rng *rand.Rand) *restored {
 	t.Helper()
-	require.NoError(t, c.Start())
-	require.NoError(t, c.WaitReady(t.Context(), 30*time.Second))
+	c.StartAll(30 * time.Second)
 	r := &restored{c: c, writers: map[string]*workload.Writer{}}
 	for _, rule := range bothRules {
-		topic(t, r.c, rule, 3, "commit.rule="+rule, "commit.durability=disk")
-		inSync(t, r.c, rule)
-		r.writers[rule] = write(t, r.c, rule, rule, 200)
+		r.c.CreateTopic(rule, 3, "commit.rule="+rule, "commit.durability=disk")
+		r.c.AwaitInSync(rule)
+		r.writers[rule] = r.c.StartWriter(rule, rule, 200)
 	}
 	order := rng.Perm(3)
 	r.away, r.copied, r.holder = r.c.Nodes[order[0]], r.c.Nodes[order[1]], r.c.Nodes[order[2]]
-	r.mark = markLogs(t, r.c)
+	r.mark = r.c.MarkLogs()
 	return r
 }
 
@@ -119,7 +119,7 @@ func (r *restored) run(t *testing.T, from string) {
 	if from == inPlace || from == volume {
 		seenAt(t, r.holder, r.copied, age)
 	}
-	topic(t, r.c, "late", 1)
+	r.c.CreateTopic("late", 1)
 	require.NoError(t, r.c.Kill(r.copied, r.holder))
 	for _, w := range r.writers {
 		_ = w.Stop(time.Millisecond) // open requests have no outcome
@@ -139,14 +139,13 @@ func (r *restored) run(t *testing.T, from string) {
 		first, last = r.holder, r.away // only the holder can tell that it was rolled back
 	}
 	require.NoError(t, first.Start())
-	eventually(t, 10*time.Second, "its raft port answers", func() bool { return !harness.PortsFree(port(t, first.Raft)) })
+	e2e.Await(t, 10*time.Second, "its raft port answers", func() error {
+		return e2e.Check(!harness.PortsFree(port(t, first.Raft)), "a free port")
+	})
 	require.NoError(t, r.copied.Start())
 	began := time.Now()
-	eventually(t, 10*time.Second, "the restored node says why it waits", func() bool { return waits(r.copied) })
-	eventually(t, 2*watchedFor, "the time in which the two must not go on", func() bool {
-		require.False(t, first.Ready(ctx), "node %d serves without node %d", first.ID, last.ID)
-		return time.Since(began) > watchedFor
-	})
+	awaitRestoreSuspected(t, r.copied)
+	e2e.During(t, watchedFor, func() { require.False(t, first.Ready(ctx), "node %d serves without node %d", first.ID, last.ID) })
 	r.waited = time.Since(began)
 
 	began = time.Now()
@@ -154,18 +153,17 @@ func (r *restored) run(t *testing.T, from string) {
 	require.NoError(t, r.c.WaitReady(ctx, 60*time.Second))
 	r.ready = time.Since(began)
 	for _, name := range append([]string{"late"}, bothRules...) {
-		inSync(t, r.c, name)
-		allTrusted(t, r.c, name)
+		r.c.AwaitInSync(name)
+		r.c.AwaitCertified(name)
 	}
 }
 
 // TestClusterRestoredFromDifferentMoments restores all nodes from copies that were taken one after the other while they ran. No node
 // may believe its own before an operator has adopted them, and then the events must name every record that is gone.
 func TestClusterRestoredFromDifferentMoments(t *testing.T) {
-	rng := random(t)
-	table := NewTable("round", "topic", "ready in", "loss from", "acknowledged", "lost", "verdict")
-	defer table.Print(os.Stdout)
-	for round := range *rounds {
+	rng := e2e.Random(t)
+	table := resultTable(t, "round", "topic", "ready in", "loss from", "acknowledged", "lost", "verdict")
+	for round := range e2e.Rounds(1) {
 		r := newRestored(t, rng)
 		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 		defer cancel()
@@ -188,21 +186,20 @@ func TestClusterRestoredFromDifferentMoments(t *testing.T) {
 			require.NoError(t, n.Start())
 		}
 		for _, n := range r.c.Nodes {
-			eventually(t, 10*time.Second, fmt.Sprintf("node %d waits", n.ID), func() bool { return waits(n) })
+			awaitRestoreSuspected(t, n)
 		}
 		began := time.Now()
 		for _, n := range r.c.Nodes {
-			out, err := exec.Command(*binary, "node", "adopt", "--yes", "--data", n.DataDir()).CombinedOutput()
-			require.NoError(t, err, string(out))
+			e2e.At(t).CLI("node", "adopt", "--yes", "--data", n.DataDir()).RequireExit(0)
 		}
 		require.NoError(t, r.c.WaitReady(ctx, 60*time.Second))
 		for _, rule := range bothRules {
-			inSync(t, r.c, rule)
-			allTrusted(t, r.c, rule)
+			r.c.AwaitInSync(rule)
+			r.c.AwaitCertified(rule)
 		}
 		ready := time.Since(began)
 		from := map[string]map[int]int64{}
-		for _, l := range events(logsSince(t, r.c, r.mark), "DataLossPossible") {
+		for _, l := range e2e.Events(r.c.LogsSince(r.mark), "DataLossPossible") {
 			if from[l.Topic] == nil {
 				from[l.Topic] = map[int]int64{}
 			}
@@ -211,15 +208,14 @@ func TestClusterRestoredFromDifferentMoments(t *testing.T) {
 		for _, rule := range bothRules {
 			w := r.writers[rule]
 			lost := lostFrom(t, w.File, from[rule])
-			v := verifyTimeout(t, r.c, 3*time.Second, rule, w.File)
+			v := r.c.VerifyWithin(3*time.Second, rule, w.File)
 			table.Add(round, rule, ready, fmt.Sprint(from[rule]), v.Acknowledged, v.Lost, v.Verdict)
 			require.Equal(t, lost, v.Lost, "gone is what the events named: %v", from[rule])
 			require.Zero(t, v.Duplicated+v.Reordered, "%+v", v)
 		}
 		// No node suspects a restore again, although the copies are younger than the others remember them.
 		require.NoError(t, r.c.Kill())
-		require.NoError(t, r.c.Start())
-		require.NoError(t, r.c.WaitReady(ctx, 60*time.Second))
+		r.c.StartAll(60 * time.Second)
 		require.NoError(t, r.c.Close())
 	}
 }
@@ -227,7 +223,7 @@ func TestClusterRestoredFromDifferentMoments(t *testing.T) {
 // TestRestoredClusterGoesOnAfterOrderlyStop moves all data directories to other disks after an orderly stop. That must not count as a
 // restore.
 func TestRestoredClusterGoesOnAfterOrderlyStop(t *testing.T) {
-	r := newRestored(t, random(t))
+	r := newRestored(t, e2e.Random(t))
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	for rule, w := range r.writers {
@@ -248,36 +244,36 @@ func TestRestoredClusterGoesOnAfterOrderlyStop(t *testing.T) {
 	}
 	require.NoError(t, r.c.WaitReady(ctx, 60*time.Second))
 	for _, rule := range bothRules {
-		inSync(t, r.c, rule)
-		require.Equal(t, "ok", verify(t, r.c, rule, r.writers[rule].File).Verdict)
+		r.c.AwaitInSync(rule)
+		require.Equal(t, "ok", r.c.Verify(rule, r.writers[rule].File).Verdict)
 	}
-	lines := logsSince(t, r.c, r.mark)
-	require.Empty(t, events(lines, "DataLossPossible"))
+	lines := r.c.LogsSince(r.mark)
+	require.Empty(t, e2e.Events(lines, "DataLossPossible"))
 	require.False(t, slices.ContainsFunc(lines,
-		func(l logLine) bool { return strings.Contains(l.Msg, restoreSuspected) && l.Level == "WARN" }),
+		func(l e2e.LogLine) bool { return strings.Contains(l.Msg, restoreSuspected) && l.Level == "WARN" }),
 		"no node joined again")
 }
 
 // TestRestoredNodeThatNobodyNoticedIsReported rolls a node back while the only one that knows better is away. The others go on
 // without the records that it has. When it comes back it must say so, and nothing more may be committed until an operator has decided.
 func TestRestoredNodeThatNobodyNoticedIsReported(t *testing.T) {
-	r := newRestored(t, random(t))
+	r := newRestored(t, e2e.Random(t))
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	r.rollBackUnnoticed(t)
-	unwell := func() string { return cordwood(t, r.c, []int{0, 10}, "health", "-o", "json") }
-	eventually(t, 20*time.Second, "health names the records", func() bool { return strings.Contains(unwell(), "committed-records-missing") })
-	require.NotEmpty(t, events(logsSince(t, r.c, r.mark), "CommittedRecordsMissing"))
+	unwell := func() string { return r.c.CLI("health", "-o", "json").RequireExit(0, 10).Stdout }
+	e2e.AwaitValue(t, 20*time.Second, "health names the records", unwell,
+		func(health string) bool { return strings.Contains(health, "committed-records-missing") })
+	require.NotEmpty(t, e2e.Events(r.c.LogsSince(r.mark), "CommittedRecordsMissing"))
 
 	// The operator gives up what only this node has.
 	require.NoError(t, r.holder.Stop(30*time.Second))
-	out, err := exec.Command(*binary, "node", "reset", "--yes", "--data", r.holder.DataDir()).CombinedOutput()
-	require.NoError(t, err, string(out))
+	e2e.At(t).CLI("node", "reset", "--yes", "--data", r.holder.DataDir()).RequireExit(0)
 	require.NoError(t, r.holder.Start())
 	require.NoError(t, r.holder.WaitReady(ctx))
 	for _, rule := range bothRules {
-		inSync(t, r.c, rule)
-		w := write(t, r.c, rule, "last", 100)
+		r.c.AwaitInSync(rule)
+		w := r.c.StartWriter(rule, "last", 100)
 		require.NoError(t, w.WaitAcked(ctx, 50))
 		require.NoError(t, w.Stop(30*time.Second))
 	}
@@ -310,8 +306,8 @@ func (r *restored) rollBackUnnoticed(t *testing.T) {
 	require.NoError(t, r.away.WaitReady(ctx))
 	require.NoError(t, r.copied.WaitReady(ctx))
 	for _, rule := range bothRules {
-		waitPartitions(t, r.away, rule, 30*time.Second, "a leader", func(v partitionView) bool { return v.leader >= 0 })
-		w := write(t, r.c, rule, "later", 100)
+		e2e.AwaitPartitions(t, r.away, rule, 30*time.Second, "a leader", func(v client.Partition) bool { return v.Leader >= 0 })
+		w := r.c.StartWriter(rule, "later", 100)
 		require.NoError(t, w.WaitAcked(ctx, 50), "nobody knows of a loss")
 		require.NoError(t, w.Stop(30*time.Second))
 	}
@@ -322,7 +318,7 @@ func (r *restored) rollBackUnnoticed(t *testing.T) {
 
 // TestCopyBesideItsOriginalDoesNotStart starts a copy of a node's data directory while the node runs.
 func TestCopyBesideItsOriginalDoesNotStart(t *testing.T) {
-	c := start(t, 3, harness.Options{})
+	c := e2e.Start(t, 3, harness.Options{})
 	n := c.Nodes[1]
 	twin := copyData(t, n)
 	config, err := os.ReadFile(n.ConfigFile())
@@ -337,25 +333,27 @@ func TestCopyBesideItsOriginalDoesNotStart(t *testing.T) {
 	require.NoError(t, os.WriteFile(file, []byte(text), 0o644))
 	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
 	defer cancel()
-	out, err := exec.CommandContext(ctx, *binary, "serve", "--config", file).CombinedOutput()
+	out, err := exec.CommandContext(ctx, e2e.Binary(t), "serve", "--config", file).CombinedOutput()
 	require.Error(t, err)
 	require.NoError(t, ctx.Err(), string(out))
 	require.Contains(t, string(out), "another process runs on the original of this data directory at "+n.Raft)
 	require.True(t, n.Ready(t.Context()))
 }
 
-// waits reports whether a node suspects that its data directory was restored.
-func waits(n *harness.Node) bool {
-	_, err := n.Get(context.Background(), "/readyz")
-	return err != nil && strings.Contains(err.Error(), restoreSuspected)
+// awaitRestoreSuspected waits until a node suspects that its data directory was restored.
+func awaitRestoreSuspected(t *testing.T, n *harness.Node) {
+	t.Helper()
+	e2e.Await(t, 10*time.Second, fmt.Sprintf("node %d says why it waits", n.ID), func() error {
+		_, err := n.Get(t.Context(), "/readyz")
+		return e2e.Check(err != nil && strings.Contains(err.Error(), restoreSuspected), err)
+	})
 }
 
 // copyData copies the data directory of a node, which may run, and returns the copy.
 func copyData(t *testing.T, n *harness.Node) string {
 	t.Helper()
 	to := filepath.Join(t.TempDir(), fmt.Sprintf("copy-%d", n.ID))
-	out, err := exec.Command("cp", "-a", n.DataDir(), to).CombinedOutput()
-	require.NoError(t, err, string(out))
+	e2e.Exec(t, "cp", "-a", n.DataDir(), to)
 	return to
 }
 
@@ -370,7 +368,7 @@ func checkpointed(t *testing.T, n *harness.Node) {
 		return info.ModTime()
 	}
 	now := changed()
-	eventually(t, 20*time.Second, "a checkpoint of the high watermarks", func() bool { return changed().After(now) })
+	e2e.AwaitValue(t, 20*time.Second, "a checkpoint of the high watermarks", changed, now.Before)
 }
 
 // copyConsistent is copyData, but every log in it goes at least as far as the files beside the logs say, as in a snapshot of the volume.
@@ -387,8 +385,7 @@ func copyConsistent(t *testing.T, n *harness.Node) string {
 		}
 	}
 	to := copyData(t, n)
-	out, err := exec.Command("cp", "-a", first+"/.", to).CombinedOutput()
-	require.NoError(t, err, string(out))
+	e2e.Exec(t, "cp", "-a", first+"/.", to)
 	return to
 }
 
@@ -396,8 +393,7 @@ func copyConsistent(t *testing.T, n *harness.Node) string {
 func restore(t *testing.T, n *harness.Node, from string) {
 	t.Helper()
 	require.NoError(t, os.RemoveAll(n.DataDir()))
-	out, err := exec.Command("cp", "-a", from, n.DataDir()).CombinedOutput()
-	require.NoError(t, err, string(out))
+	e2e.Exec(t, "cp", "-a", from, n.DataDir())
 }
 
 // directoryMarks is marks.json.
@@ -420,13 +416,14 @@ func marksOf(t *testing.T, dataDir string) (m directoryMarks) {
 // seenAt waits until a node has durably noted that the directory of another one is older than age.
 func seenAt(t *testing.T, by, n *harness.Node, age int64) {
 	t.Helper()
-	eventually(t, 30*time.Second, fmt.Sprintf("node %d has seen node %d at more than age %d", by.ID, n.ID, age), func() bool {
-		for _, m := range marksOf(t, by.DataDir()).Nodes {
+	e2e.Await(t, 30*time.Second, fmt.Sprintf("node %d has seen node %d at more than age %d", by.ID, n.ID, age), func() error {
+		marks := marksOf(t, by.DataDir()).Nodes
+		for _, m := range marks {
 			if m.NodeID == n.ID && m.Age > age {
-				return true
+				return nil
 			}
 		}
-		return by == n
+		return e2e.Check(by == n, marks)
 	})
 }
 
@@ -440,8 +437,7 @@ func restoreOver(t *testing.T, n *harness.Node, from string) {
 			require.NoError(t, os.RemoveAll(filepath.Join(n.DataDir(), e.Name())))
 		}
 	}
-	out, err := exec.Command("cp", "-a", from+"/.", n.DataDir()).CombinedOutput()
-	require.NoError(t, err, string(out))
+	e2e.Exec(t, "cp", "-a", from+"/.", n.DataDir())
 }
 
 func port(t *testing.T, address string) int {
@@ -457,7 +453,7 @@ func port(t *testing.T, address string) int {
 func inISR(t *testing.T, by, n *harness.Node, topics ...string) {
 	t.Helper()
 	for _, name := range topics {
-		waitPartitions(t, by, name, 30*time.Second, fmt.Sprintf("node %d in sync", n.ID),
-			func(v partitionView) bool { return slices.Contains(v.isr, n.ID) })
+		e2e.AwaitPartitions(t, by, name, 30*time.Second, fmt.Sprintf("node %d in sync", n.ID),
+			func(v client.Partition) bool { return slices.Contains(v.ISR, int32(n.ID)) })
 	}
 }

@@ -4,10 +4,10 @@ package loops
 
 import (
 	"context"
+	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
-	"os"
 	"slices"
 	"strings"
 	"sync"
@@ -20,6 +20,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
+	"cordwood/transport/client"
 )
 
 const (
@@ -33,13 +35,13 @@ const (
 // random states: paused replicas, records that they lack, records that only the leader has. It asks what happens to the records
 // if some nodes are killed, kills them, and compares every range.
 func TestWhatIfAgreesWithWhatHappens(t *testing.T) {
-	rng := random(t)
-	table := NewTable("round", "topic", "min in sync", "replicas", "leader", "paused", "killed", "foretold", "happened", "committed again")
-	defer table.Print(os.Stdout)
-	c := start(t, whatifNodes, harness.Options{RaftSettings: []string{fmt.Sprintf("voters: %d", whatifNodes)},
+	rng := e2e.Random(t)
+	table := resultTable(t, "round", "topic", "min in sync", "replicas", "leader", "paused", "killed", "foretold", "happened",
+		"committed again")
+	c := e2e.Start(t, whatifNodes, harness.Options{RaftSettings: []string{fmt.Sprintf("voters: %d", whatifNodes)},
 		ClusterSettings: []string{shortSession}})
 	states := 0
-	for round := range *rounds {
+	for round := range e2e.Rounds(1) {
 		s := newState(t, c, rng, round)
 		s.predict(t)
 		s.kill(t)
@@ -53,13 +55,13 @@ func TestWhatIfAgreesWithWhatHappens(t *testing.T) {
 			states++
 		}
 	}
-	fmt.Printf("%d states, foretold and seen alike\n", states)
+	t.Logf("%d states, foretold and seen alike", states)
 }
 
 // state is one random state of a cluster, with a topic of each kind on the same replicas.
 type state struct {
-	c        *harness.Cluster
-	replicas []int
+	c        *e2e.Cluster
+	replicas []int32
 	leader   *harness.Node // of all topics
 	paused   []*harness.Node
 	killed   []*harness.Node
@@ -72,36 +74,36 @@ type whatif struct {
 	name      string
 	min       int              // min.insync.replicas
 	ids       map[int64]string // by offset, as written
-	ends      map[int]int64    // log ends by replica, before the kill
+	ends      map[int32]int64  // log ends by replica, before the kill
 	predicted []safetyRange
 	commits   bool // it accepted a record with acks=all after the kill
 	left      map[int64]string
 }
 
-func newState(t *testing.T, c *harness.Cluster, rng *rand.Rand, round int) *state {
+func newState(t *testing.T, c *e2e.Cluster, rng *rand.Rand, round int) *state {
 	t.Helper()
 	s := &state{c: c}
 	for _, i := range rng.Perm(whatifNodes)[:3] {
-		s.replicas = append(s.replicas, i+1)
+		s.replicas = append(s.replicas, int32(i+1))
 	}
-	s.leader = c.Node(s.replicas[0])
+	s.leader = c.Node(int(s.replicas[0]))
 	for _, k := range commitKinds {
 		s.topics = append(s.topics, &whatif{commitKind: k, name: fmt.Sprintf("w%d-%s", round, k.name()), min: 1 + rng.IntN(3),
-			ids: map[int64]string{}, ends: map[int]int64{}})
+			ids: map[int64]string{}, ends: map[int32]int64{}})
 	}
 	for _, w := range s.topics {
-		assigned(t, c, w.name, [][]int{s.replicas}, append(w.settings(), fmt.Sprintf("min.insync.replicas=%d", w.min))...)
+		c.CreateTopicOn(w.name, [][]int32{s.replicas}, append(w.settings(), fmt.Sprintf("min.insync.replicas=%d", w.min))...)
 	}
 	for _, w := range s.topics {
-		waitPartitions(t, s.leader, w.name, 30*time.Second, "led by its first replica, all in sync and trusted", func(v partitionView) bool {
-			return v.leader == s.leader.ID && len(v.isr) == 3 && len(v.Untrusted()) == 0
+		e2e.AwaitPartitions(t, s.leader, w.name, 30*time.Second, "led by its first replica, in sync and trusted", func(v client.Partition) bool {
+			return int(v.Leader) == s.leader.ID && len(v.ISR) == 3 && len(v.Untrusted()) == 0
 		})
 		s.produce(t, w, kgo.AllISRAcks(), 20+rng.IntN(30))
 		s.level(t, w)
 	}
 
 	// Pause no follower, one that then misses committed records, or both, so that only the leader has the newest records.
-	followers := []*harness.Node{c.Node(s.replicas[1]), c.Node(s.replicas[2])}
+	followers := []*harness.Node{c.Node(int(s.replicas[1])), c.Node(int(s.replicas[2]))}
 	switch rng.IntN(4) {
 	case 0:
 	case 1, 2:
@@ -118,7 +120,7 @@ func newState(t *testing.T, c *harness.Cluster, rng *rand.Rand, round int) *stat
 		}
 	}
 	for _, n := range s.paused {
-		fenced(t, s.leader, n, 30*time.Second)
+		e2e.AwaitFenced(t, s.leader, n, 30*time.Second)
 	}
 	if len(s.paused) == 1 {
 		for _, w := range s.topics {
@@ -135,14 +137,14 @@ func newState(t *testing.T, c *harness.Cluster, rng *rand.Rand, round int) *stat
 	}
 
 	// Kill some of the live replicas, and sometimes a node without replicas.
-	alive := slices.DeleteFunc(slices.Clone(s.replicas), func(id int) bool { return !c.Node(id).Answers() })
+	alive := slices.DeleteFunc(slices.Clone(s.replicas), func(id int32) bool { return !c.Node(int(id)).Answers() })
 	rng.Shuffle(len(alive), func(i, j int) { alive[i], alive[j] = alive[j], alive[i] })
 	for _, id := range alive[:1+rng.IntN(len(alive))] {
-		s.killed = append(s.killed, c.Node(id))
+		s.killed = append(s.killed, c.Node(int(id)))
 	}
 	if rng.IntN(4) == 0 {
 		for _, n := range c.Nodes {
-			if !slices.Contains(s.replicas, n.ID) {
+			if !slices.Contains(s.replicas, int32(n.ID)) {
 				s.killed = append(s.killed, n)
 				break
 			}
@@ -153,11 +155,8 @@ func newState(t *testing.T, c *harness.Cluster, rng *rand.Rand, round int) *stat
 
 func (s *state) client(t *testing.T, opts ...kgo.Opt) *kgo.Client {
 	t.Helper()
-	client, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(responsiveAddrs(s.c)...), kgo.DialTimeout(time.Second),
-		kgo.RecordPartitioner(kgo.ManualPartitioner()),
+	return s.c.Client(append([]kgo.Opt{kgo.DialTimeout(time.Second), kgo.RecordPartitioner(kgo.ManualPartitioner()),
 		kgo.MetadataMinAge(50 * time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 50 * time.Millisecond })}, opts...)...)
-	require.NoError(t, err)
-	return client
 }
 
 // produce writes n records and remembers their offsets.
@@ -180,16 +179,19 @@ func (s *state) produce(t *testing.T, w *whatif, acks kgo.Acks, n int) {
 // of paused nodes stay as they were.
 func (s *state) level(t *testing.T, w *whatif) {
 	t.Helper()
-	eventually(t, 20*time.Second, "the replicas of "+w.name+" that go on are level", func() bool {
+	e2e.Await(t, 20*time.Second, "the replicas of "+w.name+" that go on are level", func() error {
 		level := true
 		for _, id := range s.replicas {
-			if n := s.c.Node(id); n.Answers() {
-				w.ends[id] = int64(metricOf(t, n, fmt.Sprintf(`cordwood_partition_log_end_offset{partition="0",topic="%s"}`, w.name)))
-				level = level && w.ends[id] == w.ends[s.leader.ID]
+			if n := s.c.Node(int(id)); n.Answers() {
+				w.ends[id] = int64(e2e.Metric(t, n, fmt.Sprintf(`cordwood_partition_log_end_offset{partition="0",topic="%s"}`, w.name)))
+				level = level && w.ends[id] == w.ends[s.replicas[0]]
 			}
 		}
-		return level && (!s.committing(w) ||
-			w.ends[s.leader.ID] == int64(metricOf(t, s.leader, fmt.Sprintf(`cordwood_partition_high_watermark{partition="0",topic="%s"}`, w.name))))
+		if !level || !s.committing(w) {
+			return e2e.Check(level, w.ends)
+		}
+		committed := int64(e2e.Metric(t, s.leader, fmt.Sprintf(`cordwood_partition_high_watermark{partition="0",topic="%s"}`, w.name)))
+		return e2e.Check(committed == w.ends[s.replicas[0]], committed, w.ends)
 	})
 }
 
@@ -220,7 +222,7 @@ func (s *state) predict(t *testing.T) {
 			}
 			at = r.End
 		}
-		require.Equal(t, w.ends[s.leader.ID], at, "ranges reach the leader's end: %+v", w.predicted)
+		require.Equal(t, w.ends[s.replicas[0]], at, "ranges reach the leader's end: %+v", w.predicted)
 	}
 }
 
@@ -231,7 +233,7 @@ func (s *state) kill(t *testing.T) {
 	alive := s.c.Answering()
 	if len(alive) > whatifNodes/2 { // otherwise there is no controller
 		for _, n := range s.killed {
-			fenced(t, alive[0], n, 30*time.Second)
+			e2e.AwaitFenced(t, alive[0], n, 30*time.Second)
 		}
 	}
 	errs := make([]error, len(s.topics))
@@ -261,11 +263,10 @@ func (s *state) heal(t *testing.T) {
 	for _, n := range s.paused {
 		require.NoError(t, n.Resume())
 	}
-	require.NoError(t, s.c.Start())
-	require.NoError(t, s.c.WaitReady(t.Context(), 60*time.Second))
+	s.c.StartAll(60 * time.Second)
 	for _, w := range s.topics {
-		waitPartitions(t, s.c.Nodes[0], w.name, 60*time.Second, "led, all in sync and trusted", func(v partitionView) bool {
-			return v.leader >= 0 && len(v.isr) == 3 && len(v.Untrusted()) == 0
+		e2e.AwaitPartitions(t, s.c.Nodes[0], w.name, 60*time.Second, "led, all in sync and trusted", func(v client.Partition) bool {
+			return v.Leader >= 0 && len(v.ISR) == 3 && len(v.Untrusted()) == 0
 		})
 		w.left = s.read(t, w.name)
 	}
@@ -280,11 +281,11 @@ func (s *state) read(t *testing.T, topic string) map[int64]string {
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}}))
 	defer client.Close()
 	var ends kadm.ListedOffsets
-	eventually(t, 30*time.Second, "the end of "+topic+": a new leader does not know it at once", func() bool {
+	e2e.Await(t, 30*time.Second, "the end of "+topic+": a new leader does not know it at once", func() error {
 		var err error
 		ends, err = kadm.NewClient(client).ListEndOffsets(ctx, topic)
 		require.NoError(t, err)
-		return !errors.Is(ends.Error(), kerr.OffsetNotAvailable)
+		return e2e.Check(!errors.Is(ends.Error(), kerr.OffsetNotAvailable), ends)
 	})
 	require.NoError(t, ends.Error())
 	end, ok := ends.Lookup(topic, 0)
@@ -319,7 +320,7 @@ func (w *whatif) fates(t *testing.T, s *state) (predicted, happened []string) {
 		if r.Acknowledged {
 			require.Equal(t, there, kept, "%s lost acknowledged records of %d to %d", w.name, r.From, r.End)
 		}
-		held := slices.ContainsFunc(s.replicas, func(id int) bool { return !slices.Contains(ids(s.killed), id) && w.ends[id] >= r.End })
+		held := slices.ContainsFunc(s.replicas, func(id int32) bool { return !slices.Contains(ids(s.killed), id) && w.ends[id] >= r.End })
 		fate := "offline"
 		switch {
 		case w.commits && kept == there:
@@ -331,4 +332,39 @@ func (w *whatif) fates(t *testing.T, s *state) (predicted, happened []string) {
 		happened = append(happened, fmt.Sprintf("%d..%d:%s", r.From, r.End-1, fate))
 	}
 	return predicted, happened
+}
+
+// safetyInfo is one partition of `cordwood topic safety`.
+type safetyInfo struct {
+	Partition     int
+	Rule          string
+	Leader        int
+	HighWatermark int64
+	Replicas      []struct {
+		ID              int
+		LogEnd, Flushed int64
+		Trusted, InSync bool
+	}
+	Ranges []safetyRange
+}
+
+type safetyRange struct {
+	From, End       int64 // End is exclusive
+	Holders, OnDisk []int32
+	Acknowledged    bool
+	IfDown          string
+}
+
+// safety asks which records survive if some nodes die; ifDown may be empty.
+func safety(t *testing.T, c *e2e.Cluster, topic string, ifDown ...int32) []safetyInfo {
+	t.Helper()
+	args := []string{"topic", "safety", topic, "-o", "json"}
+	if len(ifDown) > 0 {
+		args = append(args, "--if-down", list(ifDown))
+	}
+	out := c.CLI(args...).RequireExit(0).Stdout
+	var s struct{ Partitions []safetyInfo }
+	require.NoError(t, json.Unmarshal([]byte(out), &s), out)
+	require.NotEmpty(t, s.Partitions, out)
+	return s.Partitions
 }

@@ -19,6 +19,7 @@ import (
 
 	"cordwood/fsm/metadata"
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/torture/workload"
 	"cordwood/transport/client"
 )
@@ -31,9 +32,9 @@ var (
 const scalingTimeout = 3 * time.Minute
 
 // threeOfFive prepares five nodes that all join through the first three, and starts those.
-func threeOfFive(t *testing.T, opt harness.Options) *harness.Cluster {
+func threeOfFive(t *testing.T, opt harness.Options) *e2e.Cluster {
 	t.Helper()
-	c := prepare(t, 5, opt)
+	c := e2e.Prepare(t, 5, opt)
 	join := fmt.Sprintf("join: [%q, %q, %q]", c.Node(1).Gossip, c.Node(2).Gossip, c.Node(3).Gossip)
 	for _, n := range c.Nodes {
 		text, err := os.ReadFile(n.ConfigFile())
@@ -48,11 +49,10 @@ func threeOfFive(t *testing.T, opt harness.Options) *harness.Cluster {
 }
 
 // fillEvenly writes the same number of bytes to every partition of a topic.
-func fillEvenly(t *testing.T, c *harness.Cluster, topic string, bytes int) {
+func fillEvenly(t *testing.T, c *e2e.Cluster, topic string, bytes int) {
 	t.Helper()
-	producer, err := kgo.NewClient(kgo.SeedBrokers(responsiveAddrs(c)...), kgo.DefaultProduceTopic(topic),
+	producer := c.Client(kgo.DefaultProduceTopic(topic),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
-	require.NoError(t, err)
 	defer producer.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), scalingTimeout)
 	defer cancel()
@@ -64,41 +64,39 @@ func fillEvenly(t *testing.T, c *harness.Cluster, topic string, bytes int) {
 }
 
 // operation runs cluster balance or node decommission, which must succeed.
-func operation(t *testing.T, c *harness.Cluster, args ...string) *client.OperationStatus {
+func operation(t *testing.T, c *e2e.Cluster, args ...string) *client.OperationStatus {
 	t.Helper()
 	var report client.OperationReport
-	out := cordwood(t, c, []int{0}, append(args, "-o", "json", "--timeout", "30s")...)
-	require.NoError(t, json.Unmarshal([]byte(out), &report), out)
+	c.CLI(append(args, "-o", "json", "--timeout", "30s")...).RequireExit(0).DecodeJSON(&report)
 	return report.Operation
 }
 
 // refused runs a command that must fail with an exit code and a reason.
-func refused(t *testing.T, c *harness.Cluster, code int, reason string, args ...string) {
+func refused(t *testing.T, c *e2e.Cluster, code int, reason string, args ...string) {
 	t.Helper()
-	out, got := try(t, c, args...)
-	require.Contains(t, out, reason)
-	require.Equal(t, code, got, out)
+	require.Contains(t, c.CLI(args...).RequireExit(code).Output(), reason)
 }
 
 // allAlive waits until the controller sees all running nodes, which a dry run of a balance needs, and returns that plan.
-func allAlive(t *testing.T, c *harness.Cluster) *client.OperationStatus {
+func allAlive(t *testing.T, c *e2e.Cluster) *client.OperationStatus {
 	t.Helper()
 	require.NoError(t, c.WaitReady(t.Context(), time.Minute))
 	var report client.OperationReport
-	eventually(t, time.Minute, "a balance can be planned", func() bool {
-		out, _, code := command(t, c, "cluster", "balance", "--dry-run", "-o", "json")
-		return code == 0 && json.Unmarshal([]byte(out), &report) == nil && len(report.Operation.Nodes) == len(c.Answering())
+	e2e.Await(t, time.Minute, "a balance can be planned", func() error {
+		plan := c.CLI("cluster", "balance", "--dry-run", "-o", "json")
+		planned := plan.Code == 0 && json.Unmarshal([]byte(plan.Stdout), &report) == nil
+		return e2e.Check(planned && len(report.Operation.Nodes) == len(c.Answering()), plan)
 	})
 	return report.Operation
 }
 
 // killController kills the controller and starts it again once another one has taken over.
-func killController(t *testing.T, c *harness.Cluster) {
+func killController(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	controller := func() (id int) {
-		eventually(t, time.Minute, "a controller", func() bool {
-			id = info(t, c).Controller
-			return id > 0 && c.Node(id).Running()
+		e2e.Await(t, time.Minute, "a controller", func() error {
+			id = c.Info().Controller
+			return e2e.Check(id > 0 && c.Node(id).Running(), id)
 		})
 		return id
 	}
@@ -110,11 +108,14 @@ func killController(t *testing.T, c *harness.Cluster) {
 }
 
 // runThroughFailover starts an operation at the lowest throttle, kills the controller while moves are in progress, and lets it finish.
-func runThroughFailover(t *testing.T, c *harness.Cluster, command ...string) *client.OperationStatus {
+func runThroughFailover(t *testing.T, c *e2e.Cluster, command ...string) *client.OperationStatus {
 	t.Helper()
 	with := func(flags ...string) []string { return slices.Concat(command, flags) }
 	began := operation(t, c, with("--detach", "--throttle", "64KiB")...)
-	eventually(t, time.Minute, "a move is in progress", func() bool { return len(operation(t, c, with("--status")...).Moves) > 0 })
+	e2e.Await(t, time.Minute, "a move is in progress", func() error {
+		status := operation(t, c, with("--status")...)
+		return e2e.Check(len(status.Moves) > 0, status)
+	})
 	refused(t, c, 5, "another operation is running", "cluster", "balance")
 	killController(t, c)
 	require.Equal(t, metadata.OperationRunning, operation(t, c, with("--set-throttle", "32MiB")...).State)
@@ -125,7 +126,7 @@ func runThroughFailover(t *testing.T, c *harness.Cluster, command ...string) *cl
 }
 
 // requireEven checks that bytes and leaders are within 10 % of the mean.
-func requireEven(t *testing.T, c *harness.Cluster, table *Table, step string) {
+func requireEven(t *testing.T, c *e2e.Cluster, table *Table, step string) {
 	t.Helper()
 	var bytes, leaders []float64
 	skew := func(loads []float64) float64 {
@@ -136,12 +137,12 @@ func requireEven(t *testing.T, c *harness.Cluster, table *Table, step string) {
 		return max(slices.Max(loads)/mean-1, 1-slices.Min(loads)/mean)
 	}
 	// On a busy machine a leadership transfer may miss its target, and is then repeated.
-	eventually(t, time.Minute, step+": the leaders are even", func() bool {
+	e2e.Await(t, time.Minute, step+": the leaders are even", func() error {
 		bytes, leaders = nil, nil
 		for _, n := range allAlive(t, c).Nodes {
 			bytes, leaders = append(bytes, float64(n.Before.Bytes)), append(leaders, float64(n.Before.Leaders))
 		}
-		return skew(leaders) <= 0.1 || slices.Max(leaders)-slices.Min(leaders) <= 1
+		return e2e.Check(skew(leaders) <= 0.1 || slices.Max(leaders)-slices.Min(leaders) <= 1, leaders)
 	})
 	table.Add(step, fmt.Sprintf("%.0f", bytes), fmt.Sprintf("%.1f %%", 100*skew(bytes)), leaders, fmt.Sprintf("%.1f %%", 100*skew(leaders)))
 	require.LessOrEqual(t, skew(bytes), 0.1, step)
@@ -150,14 +151,13 @@ func requireEven(t *testing.T, c *harness.Cluster, table *Table, step string) {
 // TestGrowBalanceAndDecommission grows a cluster under load from three nodes to five, balances it, and decommissions two of the first
 // nodes, killing the controller in each step.
 func TestGrowBalanceAndDecommission(t *testing.T) {
-	table := NewTable("after", "bytes", "off the mean", "leaders", "off the mean")
-	defer table.Print(os.Stdout)
+	table := resultTable(t, "after", "bytes", "off the mean", "leaders", "off the mean")
 	c := threeOfFive(t, harness.Options{})
 	writers := map[string]*workload.Writer{}
 	for _, rule := range bothRules {
-		topic(t, c, rule, *scalingPartitions/2, "commit.rule="+rule)
+		c.CreateTopic(rule, *scalingPartitions/2, "commit.rule="+rule)
 		fillEvenly(t, c, rule, *scalingPartitions/2*512<<10)
-		writers[rule] = write(t, c, rule, rule, 100)
+		writers[rule] = c.StartWriter(rule, rule, 100)
 	}
 	refused(t, c, 7, "too few nodes", "node", "decommission", "1", "--yes")
 
@@ -188,11 +188,11 @@ func TestGrowBalanceAndDecommission(t *testing.T) {
 		require.Contains(t, n.LogTail(3), fmt.Sprintf("node %d was decommissioned", n.ID))
 	}
 	allAlive(t, c)
-	for i, n := range info(t, c).Nodes {
+	for i, n := range c.Info().Nodes {
 		require.True(t, n.ID == i+3 && n.Voter, "%+v", n)
 	}
 	for _, rule := range bothRules {
-		cordwood(t, c, []int{0}, "verify", rule, writers[rule].File, "--timeout", "60s")
+		c.CLI("verify", rule, writers[rule].File, "--timeout", "60s").RequireExit(0)
 	}
 }
 
@@ -207,12 +207,12 @@ func exitCode(t *testing.T, n *harness.Node) int {
 
 // TestDecommissionOfDeadAndLeadingNodes cancels a decommission, then removes the controller and a node that hangs, and reuses its id.
 func TestDecommissionOfDeadAndLeadingNodes(t *testing.T) {
-	c := start(t, 5, harness.Options{})
-	topic(t, c, "t", 5)
+	c := e2e.Start(t, 5, harness.Options{})
+	c.CreateTopic("t", 5)
 	fillEvenly(t, c, "t", 10<<20)
-	w := write(t, c, "t", "w", 100)
-	cordwood(t, c, []int{0}, "consume", "t", "--group", "g", "--from-beginning", "--max-messages", "1", "--timeout", "60s")
-	leading := c.Node(info(t, c).Controller)
+	w := c.StartWriter("t", "w", 100)
+	c.CLI("consume", "t", "--group", "g", "--from-beginning", "--max-messages", "1", "--timeout", "60s").RequireExit(0)
+	leading := c.Node(c.Info().Controller)
 	decommission := func(n *harness.Node, flags ...string) *client.OperationStatus {
 		return operation(t, c, append([]string{"node", "decommission", strconv.Itoa(n.ID), "--yes"}, flags...)...)
 	}
@@ -221,7 +221,7 @@ func TestDecommissionOfDeadAndLeadingNodes(t *testing.T) {
 	refused(t, c, 7, "4 nodes are left", "topic", "create", "wide", "-r", "5")
 	refused(t, c, 4, "the running one is the decommission", "cluster", "balance", "--cancel")
 	require.Equal(t, metadata.OperationCancelled, decommission(leading, "--cancel").State)
-	inSync(t, c, "t")
+	c.AwaitInSync("t")
 
 	require.Equal(t, metadata.OperationDone, decommission(leading).State)
 	require.Equal(t, 0, exitCode(t, leading))
@@ -229,38 +229,37 @@ func TestDecommissionOfDeadAndLeadingNodes(t *testing.T) {
 
 	hung := c.Answering()[0]
 	require.NoError(t, hung.Pause())
-	fenced(t, c.Answering()[0], hung, time.Minute)
+	e2e.AwaitFenced(t, c.Answering()[0], hung, time.Minute)
 	refused(t, c, 7, fmt.Sprintf("node %d is down", hung.ID), "cluster", "balance")
 	require.Equal(t, metadata.OperationDone, decommission(hung).State)
 	require.NoError(t, hung.Resume())
 	require.Equal(t, 0, exitCode(t, hung))
 
-	cordwood(t, c, []int{0}, "node", "reset", "--data", hung.DataDir(), "--yes")
+	c.CLI("node", "reset", "--data", hung.DataDir(), "--yes").RequireExit(0)
 	require.NoError(t, hung.Start())
 	allAlive(t, c)
-	cordwood(t, c, []int{0}, "topic", "alter", "t", "-r", "4")
-	waitPartitions(t, hung, "t", time.Minute, "four replicas", func(v partitionView) bool { return v.settled() && len(v.isr) == 4 })
-	require.Equal(t, "ok", stopped(t, c, "t", w).Verdict)
+	c.CLI("topic", "alter", "t", "-r", "4").RequireExit(0)
+	e2e.AwaitPartitions(t, hung, "t", time.Minute, "four replicas", func(v client.Partition) bool { return e2e.Settled(v) && len(v.ISR) == 4 })
+	require.Equal(t, "ok", c.StopAndVerify("t", w).Verdict)
 }
 
 // TestLatencyDuringBalance measures an acks=all writer before and during a balance at the default throttle. It needs an idle machine.
 func TestLatencyDuringBalance(t *testing.T) {
-	table := NewTable("rule", "copied", "took", "p50 before", "p50 during", "p99 before", "p99 during", "ratio")
-	defer table.Print(os.Stdout)
+	table := resultTable(t, "rule", "copied", "took", "p50 before", "p50 during", "p99 before", "p99 during", "ratio")
 	for _, rule := range bothRules {
 		c := threeOfFive(t, harness.Options{Production: true})
-		topic(t, c, "t", 30, "commit.rule="+rule)
+		c.CreateTopic("t", 30, "commit.rule="+rule)
 		fillEvenly(t, c, "t", *balanceMiB<<20)
 		require.NoError(t, c.Start())
 		allAlive(t, c)
-		w := write(t, c, "t", "w", 1000)
+		w := c.StartWriter("t", "w", 1000)
 		require.NoError(t, w.WaitAcked(t.Context(), 5000), "connections and caches are warm")
 		from := time.Now()
 		require.NoError(t, w.WaitAcked(t.Context(), 15000))
 		began := time.Now()
 		done := operation(t, c, "cluster", "balance")
 		ended := time.Now()
-		require.Equal(t, "ok", stopped(t, c, "t", w).Verdict)
+		require.Equal(t, "ok", c.StopAndVerify("t", w).Verdict)
 		before, during := w.Times(from, began), w.Times(began, ended)
 		ratio := float64(percentile(during, 0.99)) / float64(percentile(before, 0.99))
 		table.Add(rule, client.Bytes(done.Done.Bytes), ended.Sub(began), fine(percentile(before, 0.5)), fine(percentile(during, 0.5)),

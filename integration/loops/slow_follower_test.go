@@ -5,7 +5,6 @@ package loops
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"testing"
 	"time"
@@ -13,6 +12,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/torture/workload"
 )
 
@@ -28,24 +28,22 @@ const (
 // rule does not wait for the follower; the ISR rule does until the leader has removed it from the ISR. The limit applies to the
 // median of the rounds.
 func TestPausedFollowerDelaysOnlyTheISRRule(t *testing.T) {
-	random(t)
-	table := NewTable("round", "topic", "leader", "paused", "healthy p50", "healthy p99", "paused p50", "paused p99", "paused max",
+	table := resultTable(t, "round", "topic", "leader", "paused", "healthy p50", "healthy p99", "paused p50", "paused p99", "paused max",
 		"p99 ratio", "shrunk in", "acknowledged", "verdict")
-	defer table.Print(os.Stdout)
-	c := start(t, 3, harness.Options{})
+	c := e2e.Start(t, 3, harness.Options{})
 	ratios := map[string][]float64{}
 	worst := map[string][]time.Duration{}
 	var shrinks []time.Duration
 	for _, rule := range bothRules {
-		topic(t, c, rule, 1, "commit.rule="+rule)
-		inSync(t, c, rule)
+		c.CreateTopic(rule, 1, "commit.rule="+rule)
+		c.AwaitInSync(rule)
 	}
 	files := map[string][]string{}
-	for round := range *rounds {
+	for round := range e2e.Rounds(1) {
 		for _, rule := range bothRules {
 			s := slowRound{c: c, rule: rule}
 			s.run(t, fmt.Sprintf("%s-r%d", rule, round))
-			v := stopped(t, c, rule, s.w, files[rule]...)
+			v := c.StopAndVerify(rule, s.w, files[rule]...)
 			files[rule] = append(files[rule], s.w.File)
 			ratio := float64(percentile(s.paused, 0.99)) / float64(percentile(s.healthy, 0.99))
 			ratios[rule] = append(ratios[rule], ratio)
@@ -57,19 +55,16 @@ func TestPausedFollowerDelaysOnlyTheISRRule(t *testing.T) {
 			require.Equal(t, "ok", v.Verdict, "%+v", v)
 		}
 	}
-	fmt.Printf("p99 of acks=all with a follower paused, times the healthy p99, median of %d rounds: quorum %.2f, isr %.2f\n", *rounds,
-		middle(ratios["quorum"]), middle(ratios["isr"]))
-	fmt.Printf("longest acknowledgement: quorum %s; isr %s; the in-sync set shrank after %s\n", Spread(worst["quorum"]),
+	t.Logf("p99 of acks=all with a follower paused, times the healthy p99, median of %d rounds: quorum %.2f, isr %.2f", e2e.Rounds(1),
+		median(ratios["quorum"]), median(ratios["isr"]))
+	t.Logf("longest acknowledgement: quorum %s; isr %s; the in-sync set shrank after %s", Spread(worst["quorum"]),
 		Spread(worst["isr"]), Spread(shrinks))
-	require.LessOrEqual(t, middle(ratios["quorum"]), noSlowerThan, "a majority does not wait for a paused follower")
+	require.LessOrEqual(t, median(ratios["quorum"]), noSlowerThan, "a majority does not wait for a paused follower")
 	require.Greater(t, slices.Min(worst["isr"]), time.Second, "the in-sync replicas wait for it until they are fewer")
 }
 
-// fine formats a duration with microseconds.
-func fine(d time.Duration) string { return fmt.Sprintf("%.2f ms", float64(d.Microseconds())/1000) }
-
 type slowRound struct {
-	c    *harness.Cluster
+	c    *e2e.Cluster
 	rule string
 
 	w               *workload.Writer
@@ -82,43 +77,48 @@ func (s *slowRound) run(t *testing.T, tag string) {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	inSync(t, s.c, s.rule)
-	controller := info(t, s.c).Controller
-	d := describe(t, s.c, s.rule)[0]
-	s.leader = s.c.Node(d.Leader)
+	s.c.AwaitInSync(s.rule)
+	controller := s.c.Info().Controller
+	s.leader = s.c.Leader(s.rule, 0)
 	for _, n := range s.c.Nodes {
 		if n != s.leader && (s.victim == nil || s.victim.ID == controller) {
 			s.victim = n // not the controller, if possible
 		}
 	}
-	s.w = write(t, s.c, s.rule, tag, slowRate)
+	s.w = s.c.StartWriter(s.rule, tag, slowRate)
 	require.NoError(t, s.w.WaitAcked(ctx, 2*slowRate), "connections and caches are warm")
 	s.healthy = s.window(t, healthyFor, nil)
 
 	from := time.Now()
 	require.NoError(t, s.victim.Pause())
 	s.paused = s.window(t, pausedFor, func() bool {
-		all, err := fetchView(ctx, s.leader, s.rule)
-		out := err == nil && len(all) == 1 && !slices.Contains(all[0].isr, s.victim.ID)
+		all, err := e2e.FetchPartitions(ctx, s.leader, s.rule)
+		out := err == nil && len(all) == 1 && !slices.Contains(all[0].ISR, int32(s.victim.ID))
 		if out && s.shrunk == 0 {
 			s.shrunk = time.Since(from)
 		}
 		return out
 	})
 	require.NoError(t, s.victim.Resume())
-	inSync(t, s.c, s.rule)
+	s.c.AwaitInSync(s.rule)
 }
 
 // window measures what is sent from now on: for the given time, and until the condition holds, if there is one.
 func (s *slowRound) window(t *testing.T, length time.Duration, until func() bool) []time.Duration {
 	t.Helper()
 	from := time.Now()
-	eventually(t, length+isrShrinkTimeout, "the time of the measure", func() bool {
-		return (until == nil || until()) && time.Since(from) > length
+	e2e.Await(t, length+isrShrinkTimeout, "the time of the measure", func() error {
+		return e2e.Check((until == nil || until()) && time.Since(from) > length, "an unmet condition")
 	})
 	to := time.Now()
 	want := s.w.Acked() + 1
-	eventually(t, 30*time.Second, "what was sent in the measure is acknowledged",
-		func() bool { return s.w.Acked() > want && s.w.Under(to) == 0 })
+	e2e.Await(t, 30*time.Second, "what was sent in the measure is acknowledged", func() error {
+		return e2e.Check(s.w.Acked() > want && s.w.Under(to) == 0, s.w.Under(to), "in flight")
+	})
 	return s.w.Times(from, to)
+}
+
+func median(ds []float64) float64 {
+	ds = slices.Sorted(slices.Values(ds))
+	return ds[len(ds)/2]
 }

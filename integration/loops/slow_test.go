@@ -4,16 +4,14 @@ package loops
 
 import (
 	"flag"
-	"fmt"
-	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/cluster/logmsg"
 	"cordwood/integration/harness"
-	"cordwood/integration/torture/workload"
+	"cordwood/integration/internal/e2e"
 )
 
 var slowFor = flag.Duration("slow-for", time.Minute, "how long a slow node must live without being fenced")
@@ -27,11 +25,10 @@ const (
 // TestSlowNodeIsNotFenced delays everything between one node and the others by 200 ms, and drops a fifth of its datagrams. The
 // node must stay a member under load. Another node may become the controller.
 func TestSlowNodeIsNotFenced(t *testing.T) {
-	random(t)
-	table := NewTable("slow for", "connections", "bytes late", "datagrams", "dropped", "fences", "controllers", "acknowledged", "verdict")
-	defer table.Print(os.Stdout)
+	table := resultTable(t, "slow for", "connections", "bytes late", "datagrams", "dropped", "fences", "controllers", "acknowledged",
+		"verdict")
 
-	c := prepare(t, 3, harness.Options{Edges: &harness.EdgeOptions{Seed: *seed}})
+	c := e2e.Prepare(t, 3, harness.Options{Edges: &harness.EdgeOptions{Seed: e2e.Seed(t)}})
 	for _, n := range c.Nodes {
 		if n.ID == slowNode {
 			continue
@@ -40,28 +37,25 @@ func TestSlowNodeIsNotFenced(t *testing.T) {
 			require.NoError(t, c.Edges.Set(edge[0], edge[1], harness.Policy{Delay: slowDelay, Loss: slowLoss}))
 		}
 	}
-	require.NoError(t, c.Start())
-	require.NoError(t, c.WaitReady(t.Context(), 60*time.Second))
-	topic(t, c, "loop", 3)
-	inSync(t, c, "loop")
+	c.StartAll(60 * time.Second)
+	c.CreateTopic("loop", 3)
+	c.AwaitInSync("loop")
 
-	mark := markLogs(t, c)
-	file := filepath.Join(t.TempDir(), "acked")
-	w, err := workload.StartWriter(workload.WriterOptions{Seeds: c.Bootstrap(), Topic: "loop", Tag: "slow", File: file, Rate: 100, Size: 200})
-	require.NoError(t, err)
+	mark := c.MarkLogs()
+	w := c.StartWriter("loop", "slow", 100)
 	began := time.Now()
 	fences, controllers := 0, 1
-	eventually(t, *slowFor+10*time.Second, "the time of the slow road", func() bool {
+	e2e.Await(t, *slowFor+10*time.Second, "the time of the slow road", func() error {
 		fences, controllers = 0, 1
-		for _, l := range logsSince(t, c, mark) {
+		for _, l := range c.LogsSince(mark) {
 			if l.Kind == "BrokerFenced" {
 				fences++
 			}
-			if l.Msg == becameController {
+			if l.Msg == logmsg.BecameController {
 				controllers++
 			}
 		}
-		return fences > 0 || time.Since(began) > *slowFor
+		return e2e.Check(fences > 0 || time.Since(began) > *slowFor, time.Since(began))
 	})
 	took := time.Since(began)
 	require.NoError(t, w.Stop(30*time.Second))
@@ -71,13 +65,13 @@ func TestSlowNodeIsNotFenced(t *testing.T) {
 			n.Conns, n.Bytes, n.Datagrams, n.Dropped = n.Conns+s.Conns, n.Bytes+s.Bytes, n.Datagrams+s.Datagrams, n.Dropped+s.Dropped
 		}
 	}
-	v := verify(t, c, "loop", file)
+	v := c.Verify("loop", w.File)
 	table.Add(took, n.Conns, n.Bytes, n.Datagrams, n.Dropped, fences, controllers, v.Acknowledged, v.Verdict)
 	require.Zero(t, fences, "nobody is fenced for a slow road")
 	require.Positive(t, n.Conns)
 	require.Positive(t, n.Dropped)
 	require.Equal(t, "ok", v.Verdict, "%+v", v)
 	require.Empty(t, w.Errors())
-	fmt.Printf("no fence in %v behind a road that is %v late each way and loses %d of %d datagrams\n", took.Round(time.Second), slowDelay,
+	t.Logf("no fence in %v behind a road that is %v late each way and loses %d of %d datagrams", took.Round(time.Second), slowDelay,
 		n.Dropped, n.Datagrams)
 }

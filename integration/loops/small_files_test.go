@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/torture/workload"
 	"cordwood/logstore"
 	"cordwood/logstore/vfs"
@@ -31,9 +32,8 @@ const smallFilesEach = 4
 // TestDamagedSmallFilesLoseNothing damages or removes one small file of a node after all nodes were killed or stopped. The node must
 // start by itself, name the file, and serve. No acknowledged record may be lost.
 func TestDamagedSmallFilesLoseNothing(t *testing.T) {
-	rng := random(t)
-	table := NewTable("nodes", "round", "file", "how", "ended by", "ready in", "said to be lost", "acknowledged", "lost", "verdict")
-	defer table.Print(os.Stdout)
+	rng := e2e.Random(t)
+	table := resultTable(t, "nodes", "round", "file", "how", "ended by", "ready in", "said to be lost", "acknowledged", "lost", "verdict")
 	for _, nodes := range []int{3, 1} {
 		damageSmallFiles(t, rng, table, nodes)
 	}
@@ -41,23 +41,20 @@ func TestDamagedSmallFilesLoseNothing(t *testing.T) {
 
 func damageSmallFiles(t *testing.T, rng *rand.Rand, table *Table, nodes int) {
 	t.Helper()
-	c := start(t, nodes, harness.Options{})
+	c := e2e.Start(t, nodes, harness.Options{})
 	for _, rule := range bothRules {
-		topic(t, c, rule, 2, "commit.rule="+rule, "segment.bytes=1048576")
-		inSync(t, c, rule)
+		c.CreateTopic(rule, 2, "commit.rule="+rule, "segment.bytes=1048576")
+		c.AwaitInSync(rule)
 	}
 	files := map[string][]string{}
-	for round := range *rounds {
+	for round := range e2e.Rounds(1) {
 		for _, i := range rng.Perm(len(smallFiles))[:smallFilesEach] {
 			name := smallFiles[i]
 			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 			var writers []*workload.Writer
 			for _, rule := range bothRules {
-				file := filepath.Join(t.TempDir(), "acked")
-				w, err := workload.StartWriter(workload.WriterOptions{Seeds: c.Bootstrap(), Topic: rule, Tag: fmt.Sprintf("r%dc%d", round, i),
-					File: file, Rate: 500, Size: 1000})
-				require.NoError(t, err)
-				files[rule] = append(files[rule], file)
+				w := c.StartWriterWith(workload.WriterOptions{Topic: rule, Tag: fmt.Sprintf("r%dc%d", round, i), Rate: 500, Size: 1000})
+				files[rule] = append(files[rule], w.File)
 				writers = append(writers, w)
 			}
 			for _, w := range writers {
@@ -75,31 +72,31 @@ func damageSmallFiles(t *testing.T, rng *rand.Rand, table *Table, nodes int) {
 			for _, w := range writers {
 				_ = w.Stop(time.Millisecond) // open requests have no outcome
 			}
-			mark := markLogs(t, c)
+			mark := c.MarkLogs()
 			how := corruptSmallFile(t, rng, filepath.Join(victim.DataDir(), name))
 			began := time.Now()
 			require.NoError(t, c.Start())
 			require.NoError(t, c.WaitReady(ctx, 60*time.Second), "%s %s", name, how)
 			for _, rule := range bothRules {
-				inSync(t, c, rule)
-				allTrusted(t, c, rule)
+				c.AwaitInSync(rule)
+				c.AwaitCertified(rule)
 			}
 			took := time.Since(began)
-			lines := logsSince(t, c, mark)
+			lines := c.LogsSince(mark)
 			named := false
 			for _, l := range lines {
 				if strings.Contains(l.Msg, "missing or damaged") {
-					require.Contains(t, l.raw, name, "nothing else is")
+					require.Contains(t, l.Raw, name, "nothing else is")
 					named = true
 				}
 			}
 			// Nobody reads the first one, the second one is written again, and the third one need not exist.
 			silent := strings.HasPrefix(name, "replication-") || strings.HasPrefix(name, "original") || strings.HasPrefix(name, "isr-1/")
 			require.True(t, named || silent, "no warning names %s, which was %s", name, how)
-			possible := len(events(lines, "DataLossPossible"))
+			possible := len(e2e.Events(lines, "DataLossPossible"))
 			require.True(t, possible == 0 || nodes == 1, "%s %s: other nodes can confirm that nothing is lost", name, how)
 			for _, rule := range bothRules {
-				v := verify(t, c, rule, files[rule]...)
+				v := c.Verify(rule, files[rule]...)
 				table.Add(nodes, round, name, how, by, took, possible, v.Acknowledged, v.Lost, v.Verdict)
 				require.Equal(t, "ok", v.Verdict, "%s %s: %+v", name, how, v)
 			}
@@ -134,19 +131,19 @@ func corruptSmallFile(t *testing.T, rng *rand.Rand, name string) string {
 func TestNodeWithVolumeOfAnotherClusterStops(t *testing.T) {
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
-	c := start(t, 3, harness.Options{})
-	topic(t, c, "loop", 3)
-	inSync(t, c, "loop")
-	w := write(t, c, "loop", "loop", 200)
+	c := e2e.Start(t, 3, harness.Options{})
+	c.CreateTopic("loop", 3)
+	c.AwaitInSync("loop")
+	w := c.StartWriter("loop", "loop", 200)
 	for _, size := range []int{1, 3} { // the only voter of its cluster leads itself
-		other := start(t, size, harness.Options{})
+		other := e2e.Start(t, size, harness.Options{})
 		require.NoError(t, other.Close())
 		n, foreign := c.Nodes[size-1], other.Nodes[size-1]
 		require.NoError(t, n.Stop(30*time.Second))
 		own := n.DataDir() + ".own"
 		require.NoError(t, os.Rename(n.DataDir(), own))
 		require.NoError(t, os.Rename(foreign.DataDir(), n.DataDir()))
-		mark := markLogs(t, c)
+		mark := c.MarkLogs()
 		require.NoError(t, n.Start())
 		code, err := n.Wait(ctx)
 		require.NoError(t, err, "it stays up")
@@ -160,8 +157,8 @@ func TestNodeWithVolumeOfAnotherClusterStops(t *testing.T) {
 				require.True(t, healthy.Ready(ctx), "node %d", healthy.ID)
 			}
 		}
-		require.False(t, slices.ContainsFunc(logsSince(t, c, mark), func(l logLine) bool {
-			return l.from == n && l.Msg == "ready: accepting clients"
+		require.False(t, slices.ContainsFunc(c.LogsSince(mark), func(l e2e.LogLine) bool {
+			return l.Node == n && l.Msg == "ready: accepting clients"
 		}))
 		require.DirExists(t, filepath.Join(n.DataDir(), "raft"), "nothing is wiped")
 
@@ -169,9 +166,9 @@ func TestNodeWithVolumeOfAnotherClusterStops(t *testing.T) {
 		require.NoError(t, os.Rename(own, n.DataDir()))
 		require.NoError(t, n.Start())
 		require.NoError(t, n.WaitReady(ctx))
-		inSync(t, c, "loop")
+		c.AwaitInSync("loop")
 	}
-	require.Equal(t, "ok", stopped(t, c, "loop", w).Verdict)
+	require.Equal(t, "ok", c.StopAndVerify("loop", w).Verdict)
 }
 
 // clusterOf reads to which cluster a data directory belongs.

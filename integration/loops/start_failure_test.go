@@ -16,6 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/logstore/vfs"
 )
 
@@ -65,7 +66,7 @@ func TestStartFailureIsOneSentence(t *testing.T) {
 
 			ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 			defer cancel()
-			cmd := exec.CommandContext(ctx, *binary, "serve", "--config", config)
+			cmd := exec.CommandContext(ctx, e2e.Binary(t), "serve", "--config", config)
 			var stderr bytes.Buffer
 			cmd.Stderr = &stderr
 			_ = cmd.Run() // the exit code is checked below

@@ -15,6 +15,7 @@ import (
 
 	"cordwood/fsm/metadata"
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/logstore/record"
 	"cordwood/transport/client"
 	"cordwood/transport/console"
@@ -34,7 +35,7 @@ type fakeCopier struct {
 
 const hostileProblem = "<img src=x onerror=alert(1)>\x1b[2J"
 
-func startFakeCopier(t *testing.T, c *harness.Cluster, name string) *fakeCopier {
+func startFakeCopier(t *testing.T, c *e2e.Cluster, name string) *fakeCopier {
 	admin, err := client.Connect(t.Context(), client.Options{Seeds: c.Bootstrap(), Timeout: time.Minute})
 	require.NoError(t, err)
 	t.Cleanup(admin.Close)
@@ -98,24 +99,26 @@ func (f *fakeCopier) report(ctx context.Context) error {
 
 func TestHealthMetricsAndConsoleShowAMirror(t *testing.T) {
 	t.Parallel()
-	c := start(t, 1, harness.Options{})
+	c := e2e.Start(t, 1, harness.Options{})
 	n, copier := c.Node(1), startFakeCopier(t, c, "old")
-	require.Equal(t, "HEALTHY\n", cordwood(t, c, []int{0}, "health", "--exit-when-healthy", "--timeout", "1m"))
+	require.Equal(t, "HEALTHY\n", c.CLI("health", "--exit-when-healthy", "--timeout", "1m").RequireExit(0).Stdout)
 
 	createReadOnly(t, copier.client, "restored", "restore of orders")
-	require.Contains(t, cordwood(t, c, []int{0}, "topic", "describe", "restored"), "read-only: it belongs to an unfinished restore of orders")
-	require.NotContains(t, cordwood(t, c, []int{0}, "topic", "describe", "old-done"), "read-only")
+	require.Contains(t, c.CLI("topic", "describe", "restored").RequireExit(0).Stdout,
+		"read-only: it belongs to an unfinished restore of orders")
+	require.NotContains(t, c.CLI("topic", "describe", "old-done").RequireExit(0).Stdout, "read-only")
 	var page console.Topic
 	require.Equal(t, http.StatusOK, consoleClient{}.request(t, n.HTTP, "GET", "/v1/topics/old-live", nil, &page))
 	require.Contains(t, page.ReadOnly, "cordwood mirror promote old")
 
 	copier.stop()
 	copier.troubled.Store(true)
-	eventually(t, time.Minute, "the trouble is reported, after any report that was under way", func() bool {
-		return copier.report(t.Context()) == nil && metricOf(t, n, `cordwood_mirror_problems{mirror="old"}`) == 1
+	e2e.Await(t, time.Minute, "the trouble is reported, after any report that was under way", func() error {
+		err := copier.report(t.Context())
+		return e2e.Check(err == nil && e2e.Metric(t, n, `cordwood_mirror_problems{mirror="old"}`) == 1, err)
 	})
-	health := cordwood(t, c, []int{10}, "health")
-	doctor := cordwood(t, c, []int{10}, "doctor", "-o", "name", "--timeout", "1m")
+	health := c.CLI("health").RequireExit(10).Stdout
+	doctor := c.CLI("doctor", "-o", "name", "--timeout", "1m").RequireExit(10).Stdout
 	for _, kind := range []string{client.MirrorStopped, client.MirrorProblems, client.MirrorBehind, client.MirrorOffsetsHeld,
 		client.MirrorStranded} {
 		require.Contains(t, health, kind)
@@ -123,15 +126,15 @@ func TestHealthMetricsAndConsoleShowAMirror(t *testing.T) {
 	}
 	require.NotContains(t, health, "\x1b")
 	for name, want := range map[string]float64{"lag_offsets": 42, "partitions": 1, "stopped_partitions": 1, "stranded_offsets": 3} {
-		require.InDelta(t, want, metricOf(t, n, "cordwood_mirror_"+name+`{mirror="old"}`), 0, name)
+		require.InDelta(t, want, e2e.Metric(t, n, "cordwood_mirror_"+name+`{mirror="old"}`), 0, name)
 	}
 
 	require.NoError(t, n.SetClock(2*time.Minute))
 	var list struct{ Mirrors []metadata.MirrorSummary }
-	eventually(t, time.Minute, "the copier counts as silent", func() bool {
-		return consoleClient{}.request(t, n.HTTP, "GET", "/v1/mirrors", nil, &list) == http.StatusOK &&
-			list.Mirrors[0].State == metadata.MirrorSilent
+	e2e.Await(t, time.Minute, "the copier counts as silent", func() error {
+		status := consoleClient{}.request(t, n.HTTP, "GET", "/v1/mirrors", nil, &list)
+		return e2e.Check(status == http.StatusOK && list.Mirrors[0].State == metadata.MirrorSilent, status, list)
 	})
 	require.Equal(t, []string{hostileProblem}, list.Mirrors[0].Problems)
-	require.Equal(t, "mirror-silent\nmirror-stopped\n", cordwood(t, c, []int{10}, "health", "-o", "name"))
+	require.Equal(t, "mirror-silent\nmirror-stopped\n", c.CLI("health", "-o", "name").RequireExit(10).Stdout)
 }

@@ -12,19 +12,20 @@ import (
 
 	"cordwood/fsm/metadata"
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
+	"cordwood/transport/client"
 )
 
 // TestSynczWaitsOnceForReplicas restarts a node that a throttle keeps from catching up.
 func TestSynczWaitsOnceForReplicas(t *testing.T) {
-	c := start(t, 3, harness.Options{Settings: "replication: { lag_time_max: 2s, fetch_max_bytes: 1MiB }"})
+	c := e2e.Start(t, 3, harness.Options{Settings: "replication: { lag_time_max: 2s, fetch_max_bytes: 1MiB }"})
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	n := c.Node(3)
 	syncz := func() error { _, err := n.Get(ctx, "/syncz"); return err }
-	inISR := func() bool { return len(describe(t, c, "behind")[0].ISR) == 3 }
-	assigned(t, c, "behind", [][]int{{1, 2, 3}})
-	adminClient := connect(t, c)
-	defer adminClient.Close()
+	inISR := func() bool { return len(c.Partitions("behind")[0].ISR) == 3 }
+	c.CreateTopicOn("behind", [][]int32{{1, 2, 3}})
+	adminClient := c.Admin()
 	tool := reassignTool{t, ctx, adminClient.Client}
 	tool.topic("behind", kmsg.IncrementalAlterConfigOpSet, map[string]string{metadata.SettingFollowerThrottled: "0:3"})
 	tool.node(3, kmsg.IncrementalAlterConfigOpSet, map[string]string{metadata.SettingFollowerRate: "1024"})
@@ -36,19 +37,15 @@ func TestSynczWaitsOnceForReplicas(t *testing.T) {
 	require.ErrorContains(t, syncz(), "replicas that are not in sync or not certified: 1")
 	require.False(t, inISR())
 
-	restarted := connect(t, c) // the first client's connections to the node are closed
-	defer restarted.Close()
+	restarted := c.Admin() // the first client's connections to the node are closed
 	tool.client = restarted.Client
 	tool.node(3, kmsg.IncrementalAlterConfigOpDelete, map[string]string{metadata.SettingFollowerRate: ""})
-	eventually(t, time.Minute, "/syncz returns 200", func() bool { return syncz() == nil })
-	inSync(t, c, "behind")
+	e2e.Await(t, time.Minute, "/syncz returns 200", syncz)
+	c.AwaitInSync("behind")
 
 	require.NoError(t, restarted.DelayNode(ctx, 3, 10*time.Second))
 	fill(t, c, "behind", 100<<10)
 	fill(t, c, "behind", 100<<10) // the first may have overtaken the delay
-	eventually(t, time.Minute, "node 3 has left the ISR in its own metadata", func() bool {
-		all, err := fetchView(ctx, n, "behind")
-		return err == nil && len(all) == 1 && len(all[0].isr) == 2
-	})
+	e2e.AwaitPartitions(t, n, "behind", time.Minute, "node 3 has left the ISR", func(p client.Partition) bool { return len(p.ISR) == 2 })
 	require.NoError(t, syncz(), "later lag does not take the node out of service")
 }

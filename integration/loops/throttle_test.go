@@ -5,7 +5,6 @@ package loops
 import (
 	"context"
 	"fmt"
-	"os"
 	"slices"
 	"strconv"
 	"testing"
@@ -18,6 +17,8 @@ import (
 
 	"cordwood/fsm/metadata"
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
+	"cordwood/transport/client"
 )
 
 const (
@@ -31,20 +32,19 @@ var throttles = []string{metadata.SettingLeaderRate, metadata.SettingFollowerRat
 // TestThrottledReassignmentTakesItsTime moves a replica as kafka-reassign-partitions --throttle does, with a writer that waits for
 // all in-sync replicas. They are throttled too and must not be delayed. Then it cleans up as --verify does.
 func TestThrottledReassignmentTakesItsTime(t *testing.T) {
-	table := NewTable("round", "rule", "MiB", "MiB/s", "expected", "moved in", "median ack before", "median ack during", "verdict")
-	defer table.Print(os.Stdout)
-	for round := range *rounds {
+	table := resultTable(t, "round", "rule", "MiB", "MiB/s", "expected", "moved in", "median ack before", "median ack during", "verdict")
+	for round := range e2e.Rounds(1) {
 		rule := bothRules[round%len(bothRules)]
-		c := start(t, 4, harness.Options{})
+		c := e2e.Start(t, 4, harness.Options{})
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-		adminClient := connect(t, c)
+		adminClient := c.Admin()
 		tool := reassignTool{t, ctx, adminClient.Client}
-		assigned(t, c, "moved", [][]int{{1, 2, 3}}, "commit.rule="+rule)
+		c.CreateTopicOn("moved", [][]int32{{1, 2, 3}}, "commit.rule="+rule)
 		fill(t, c, "moved", throttledBytes)
-		inSync(t, c, "moved")
+		c.AwaitInSync("moved")
 		tool.clear("moved", 1, 2, 3, 4) // --verify of an earlier move: nothing is set
 
-		w := write(t, c, "moved", fmt.Sprintf("r%d", round), 100)
+		w := c.StartWriter("moved", fmt.Sprintf("r%d", round), 100)
 		require.NoError(t, w.WaitAcked(ctx, 200), "connections and caches are warm")
 		from := time.Now()
 		require.NoError(t, w.WaitAcked(ctx, 300))
@@ -57,15 +57,14 @@ func TestThrottledReassignmentTakesItsTime(t *testing.T) {
 			tool.node(node+1, kmsg.IncrementalAlterConfigOpSet, map[string]string{throttles[0]: rate, throttles[1]: rate})
 		}
 		tool.reassign("moved", 1, 2, 4)
-		eventually(t, time.Minute, "the replica has moved", func() bool {
-			all, err := fetchView(ctx, c.Nodes[0], "moved")
-			return err == nil && len(all) == 1 && slices.Equal(all[0].replicas, []int{1, 2, 4}) && slices.Contains(all[0].isr, 4)
+		e2e.AwaitPartitions(t, c.Nodes[0], "moved", time.Minute, "the replica has moved", func(p client.Partition) bool {
+			return slices.Equal(p.Replicas, []int32{1, 2, 4}) && slices.Contains(p.ISR, 4)
 		})
 		moved := time.Now()
 		before, during := percentile(w.Times(from, moving), 0.5), percentile(w.Times(moving, moved), 0.5)
-		described := cordwood(t, c, []int{0}, "topic", "describe", "moved")
+		described := c.CLI("topic", "describe", "moved").RequireExit(0).Stdout
 		tool.clear("moved", 1, 2, 3, 4)
-		v := stopped(t, c, "moved", w)
+		v := c.StopAndVerify("moved", w)
 
 		expected := time.Duration(throttledBytes) * time.Second / throttledRate
 		table.Add(round, rule, throttledBytes>>20, throttledRate>>20, expected, moved.Sub(moving), fine(before), fine(during), v.Verdict)
@@ -85,11 +84,10 @@ func TestThrottledReassignmentTakesItsTime(t *testing.T) {
 }
 
 // fill writes records of 10 KiB to the first partition of a topic.
-func fill(t *testing.T, c *harness.Cluster, topic string, bytes int) {
+func fill(t *testing.T, c *e2e.Cluster, topic string, bytes int) {
 	t.Helper()
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...), kgo.DefaultProduceTopic(topic),
+	client := c.Client(kgo.DefaultProduceTopic(topic),
 		kgo.ProducerBatchCompression(kgo.NoCompression()))
-	require.NoError(t, err)
 	defer client.Close()
 	records := make([]*kgo.Record, bytes/(10<<10))
 	value := make([]byte, 10<<10)

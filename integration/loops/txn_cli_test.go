@@ -13,21 +13,20 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/transport/client"
 )
 
 func TestOperatorFindsAndAbortsTransactions(t *testing.T) {
-	c := start(t, 1, harness.Options{Settings: "groups: { initial_rebalance_delay: 10ms }"})
+	c := e2e.Start(t, 1, harness.Options{Settings: "groups: { initial_rebalance_delay: 10ms }"})
 	run := func(code int, args string) string {
 		t.Helper()
-		return cordwood(t, c, []int{code}, strings.Fields(args)...)
+		return c.CLI(strings.Fields(args)...).RequireExit(code).Stdout
 	}
 	// begin opens a transaction whose records have its id as their value and an old timestamp.
 	begin := func(id string, partitions ...int32) *kgo.Client {
-		p, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...), kgo.TransactionalID(id), kgo.TransactionTimeout(5*time.Minute),
+		p := c.Client(kgo.TransactionalID(id), kgo.TransactionTimeout(5*time.Minute),
 			kgo.RecordPartitioner(kgo.ManualPartitioner()))
-		require.NoError(t, err)
-		t.Cleanup(p.Close)
 		require.NoError(t, p.BeginTransaction())
 		for _, n := range partitions {
 			r := &kgo.Record{Topic: "orders", Partition: n, Value: []byte(id), Timestamp: time.Now().Add(-time.Hour)}
@@ -37,9 +36,9 @@ func TestOperatorFindsAndAbortsTransactions(t *testing.T) {
 	}
 	awaitOpen := func(ids string) {
 		t.Helper()
-		eventually(t, 30*time.Second, "open transactions: "+ids, func() bool {
-			out, code := try(t, c, "txn", "list", "-o", "name") // fails while a shard is loading
-			return code == 0 && out == ids
+		e2e.Await(t, 30*time.Second, "open transactions: "+ids, func() error {
+			open := c.CLI("txn", "list", "-o", "name") // fails while a shard is loading
+			return e2e.Check(open.Code == 0 && open.Output() == ids, open)
 		})
 	}
 	const committed = "consume orders -e --isolation-level read_committed"
@@ -68,10 +67,10 @@ func TestOperatorFindsAndAbortsTransactions(t *testing.T) {
 	}, b)
 	require.Contains(t, run(0, "topic describe orders"),
 		fmt.Sprintf("producer %d (transactional id open) has held the last stable offset of orders/0 at 3 for ", pid))
-	require.EqualValues(t, pid, metric(t, c, `cordwood_partition_oldest_transaction_producer_id{partition="0",topic="orders"}`))
-	require.EqualValues(t, 3, metric(t, c, `cordwood_partition_last_stable_offset{partition="0",topic="orders"}`))
-	require.EqualValues(t, 1, metric(t, c, "cordwood_transactions_open"))
-	require.EqualValues(t, 1, metric(t, c, `cordwood_transaction_events_total{event="committed"}`))
+	require.EqualValues(t, pid, c.MetricSum(`cordwood_partition_oldest_transaction_producer_id{partition="0",topic="orders"}`))
+	require.EqualValues(t, 3, c.MetricSum(`cordwood_partition_last_stable_offset{partition="0",topic="orders"}`))
+	require.EqualValues(t, 1, c.MetricSum("cordwood_transactions_open"))
+	require.EqualValues(t, 1, c.MetricSum(`cordwood_transaction_events_total{event="committed"}`))
 
 	require.Equal(t, "done\n", run(0, committed))
 	require.Equal(t, "done\n", run(0, committed+" -g careful"))
@@ -90,5 +89,5 @@ func TestOperatorFindsAndAbortsTransactions(t *testing.T) {
 	run(4, "txn abort --partition orders/0 --yes")
 	require.NotContains(t, run(0, "topic describe orders"), "last stable offset")
 	require.Equal(t, "done\n", run(0, committed))
-	require.Zero(t, metric(t, c, "cordwood_oldest_transaction_seconds"))
+	require.Zero(t, c.MetricSum("cordwood_oldest_transaction_seconds"))
 }

@@ -3,6 +3,7 @@
 package loops
 
 import (
+	"fmt"
 	"testing"
 	"time"
 
@@ -12,29 +13,32 @@ import (
 
 	"cordwood/fsm/metadata"
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 )
 
 // coordinatorsInSync waits until both internal topics can lose a node.
-func coordinatorsInSync(t *testing.T, c *harness.Cluster) {
+func coordinatorsInSync(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
 	for _, name := range []string{metadata.OffsetsTopic, metadata.TransactionsTopic} {
-		known(t, c, name)
-		inSync(t, c, name)
+		c.AwaitTopic(name)
+		c.AwaitInSync(name)
 	}
 }
 
 func TestPendingOffsetsSurviveCoordinatorKill(t *testing.T) {
-	c := start(t, 3, harness.Options{})
-	topic(t, c, "orders", 1, "commit.rule=isr")
+	c := e2e.Start(t, 3, harness.Options{})
+	c.CreateTopic("orders", 1, "commit.rule=isr")
 	// send tries every node until one gives the expected response, and returns that node.
 	send := func(version int16, req kmsg.Request, expected func(kmsg.Response) bool) (n *harness.Node) {
-		eventually(t, 30*time.Second, kmsg.NameForKey(req.Key()), func() bool {
+		e2e.Await(t, 30*time.Second, kmsg.NameForKey(req.Key()), func() error {
+			var resp kmsg.Response
 			for _, n = range c.Answering() {
-				if expected(request(t, n, version, req)) {
-					return true
+				resp = e2e.Request(t, n, version, req)
+				if expected(resp) {
+					return nil
 				}
 			}
-			return false
+			return fmt.Errorf("last response: %+v", resp)
 		})
 		return n
 	}

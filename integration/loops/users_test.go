@@ -4,11 +4,8 @@ package loops
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
-	"os"
-	"path/filepath"
 	"testing"
 	"time"
 
@@ -16,30 +13,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/transport/client"
 )
 
-// withSASL configures nodes that enforce ACLs. The listener "login" requires SASL; clients of the default listener are super users.
-func withSASL(t *testing.T) harness.Options {
-	t.Helper()
-	secret := secretFile(t, "shared by the nodes")
-	return harness.Options{
-		Listeners:       map[string]string{"login": "login: { mechanisms: [SCRAM-SHA-512] }"},
-		ClusterSettings: []string{fmt.Sprintf("secret_file: %q", secret)},
-		Settings:        `access: { mode: enforce, super_users: ["User:ANONYMOUS"] }`,
-	}
-}
-
-func secretFile(t *testing.T, text string) string {
-	t.Helper()
-	name := filepath.Join(t.TempDir(), "secret")
-	require.NoError(t, os.WriteFile(name, []byte(text), 0o600))
-	return name
-}
-
 // authenticate returns a node's response to a SASL attempt.
 func authenticate(t *testing.T, c *client.Conn) error {
-	ctx, cancel := context.WithTimeout(t.Context(), viewTimeout)
+	ctx, cancel := context.WithTimeout(t.Context(), e2e.ViewTimeout)
 	defer cancel()
 	_, err := c.View(ctx)
 	return err
@@ -47,10 +27,10 @@ func authenticate(t *testing.T, c *client.Conn) error {
 
 // Password changes and user deletions apply on every node, whichever node received them.
 func TestUsersChangeOnEveryNodeAtOnce(t *testing.T) {
-	c := start(t, 3, withSASL(t))
-	old, next := secretFile(t, "old"), secretFile(t, "next")
-	cordwood(t, c, []int{0}, "user", "add", "admin", "--super", "--new-password-file", old) // the last super user cannot go
-	cordwood(t, c, []int{0}, "user", "add", "alice", "--super", "--new-password-file", old)
+	c := e2e.Start(t, 3, e2e.WithSASL(t))
+	old, next := e2e.SecretFile(t, "old"), e2e.SecretFile(t, "next")
+	c.CLI("user", "add", "admin", "--super", "--new-password-file", old).RequireExit(0) // the last super user cannot go
+	c.CLI("user", "add", "alice", "--super", "--new-password-file", old).RequireExit(0)
 	alice := func(n *harness.Node, password string) *client.Conn {
 		conn, err := client.Security{User: "alice", Password: password}.Open(n.More["login"])
 		require.NoError(t, err)
@@ -60,18 +40,18 @@ func TestUsersChangeOnEveryNodeAtOnce(t *testing.T) {
 	// logsIn tries a password until the node has decided as wanted.
 	logsIn := func(n *harness.Node, password string, wanted bool, limit time.Duration) {
 		t.Helper()
-		eventually(t, limit, fmt.Sprintf("node %d lets alice in with the password %s: %t", n.ID, password, wanted), func() bool {
+		e2e.Await(t, limit, fmt.Sprintf("node %d lets alice in with the password %s: %t", n.ID, password, wanted), func() error {
 			conn := alice(n, password)
 			defer conn.Close()
 			err := authenticate(t, conn)
-			return err == nil && wanted || errors.Is(err, kerr.SaslAuthenticationFailed) && !wanted
+			return e2e.Check(err == nil && wanted || errors.Is(err, kerr.SaslAuthenticationFailed) && !wanted, err)
 		})
 	}
 	for _, n := range c.Nodes {
 		logsIn(n, "old", true, time.Second)
 	}
 
-	cordwood(t, c, []int{0}, "user", "password", "alice", "--new-password-file", next)
+	c.CLI("user", "password", "alice", "--new-password-file", next).RequireExit(0)
 	changed := time.Now()
 	for _, n := range c.Nodes {
 		logsIn(n, "next", true, time.Second-time.Since(changed))
@@ -83,10 +63,11 @@ func TestUsersChangeOnEveryNodeAtOnce(t *testing.T) {
 		open[n] = alice(n, "next")
 		require.NoError(t, authenticate(t, open[n]))
 	}
-	cordwood(t, c, []int{0}, "user", "remove", "alice", "--yes")
+	c.CLI("user", "remove", "alice", "--yes").RequireExit(0)
 	for _, n := range c.Nodes { // an open connection would go on to answer, a new one needs a login
-		eventually(t, 5*time.Second, fmt.Sprintf("node %d ends the connection of alice", n.ID),
-			func() bool { return authenticate(t, open[n]) != nil })
+		e2e.Await(t, 5*time.Second, fmt.Sprintf("node %d ends the connection of alice", n.ID), func() error {
+			return e2e.Check(authenticate(t, open[n]) != nil, "a response")
+		})
 		require.ErrorIs(t, authenticate(t, open[n]), kerr.SaslAuthenticationFailed)
 	}
 }
@@ -94,9 +75,9 @@ func TestUsersChangeOnEveryNodeAtOnce(t *testing.T) {
 // A node is ready once the user exists who can log in: whatever starts with the cluster logs in at once.
 func TestFirstUserExistsWhenNodesAreReady(t *testing.T) {
 	for range 2 {
-		opt := withSASL(t)
-		opt.Settings = fmt.Sprintf(`access: { mode: enforce, first_user_file: %q }`, secretFile(t, "admin:first"))
-		c := prepare(t, 3, opt)
+		opt := e2e.WithSASL(t)
+		opt.Settings = fmt.Sprintf(`access: { mode: enforce, first_user_file: %q }`, e2e.SecretFile(t, "admin:first"))
+		c := e2e.Prepare(t, 3, opt)
 		require.NoError(t, c.Start())
 		for _, n := range c.Nodes {
 			for !n.Ready(t.Context()) { // at once: the gap would be a fraction of a second
@@ -113,24 +94,22 @@ func TestFirstUserExistsWhenNodesAreReady(t *testing.T) {
 
 // Each node records its own ACL denials, and acl suggest queries every node.
 func TestSuggestsRulesFromWhatAllNodesRefused(t *testing.T) {
-	c := start(t, 3, withSASL(t))
-	password := secretFile(t, "secret")
-	cordwood(t, c, []int{0}, "user", "add", "bob", "--new-password-file", password)
+	c := e2e.Start(t, 3, e2e.WithSASL(t))
+	password := e2e.SecretFile(t, "secret")
+	c.CLI("user", "add", "bob", "--new-password-file", password).RequireExit(0)
 	bob := []string{"--user", "bob", "--password-file", password}
 	for _, n := range c.Nodes {
-		_, output, code := command(t, c, append(bob, "-b", n.More["login"], "user", "list")...)
-		require.Equal(t, 6, code, output)
-		require.Contains(t, output, "cordwood acl add --user bob --operation describe --cluster")
+		denied := c.CLI(append(bob, "-b", n.More["login"], "user", "list")...).RequireExit(6)
+		require.Contains(t, denied.Stderr, "cordwood acl add --user bob --operation describe --cluster")
 	}
 	var s struct {
 		Refusals int
 		Commands []string
 	}
-	out := cordwood(t, c, []int{0}, "acl", "suggest", "-o", "json")
-	require.NoError(t, json.Unmarshal([]byte(out), &s), out)
+	c.CLI("acl", "suggest", "-o", "json").RequireExit(0).DecodeJSON(&s)
 	require.GreaterOrEqual(t, s.Refusals, 3)
 	require.Equal(t, []string{"cordwood acl add --user bob --operation describe --cluster"}, s.Commands)
-	cordwood(t, c, []int{0}, "acl", "add", "--user", "bob", "--operation", "describe", "--cluster")
-	cordwood(t, c, []int{0}, append(bob, "-b", c.Nodes[1].More["login"], "user", "list")...)
-	require.Empty(t, cordwood(t, c, []int{0}, "acl", "suggest"))
+	c.CLI("acl", "add", "--user", "bob", "--operation", "describe", "--cluster").RequireExit(0)
+	c.CLI(append(bob, "-b", c.Nodes[1].More["login"], "user", "list")...).RequireExit(0)
+	require.Empty(t, c.CLI("acl", "suggest").RequireExit(0).Stdout)
 }

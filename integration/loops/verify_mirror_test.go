@@ -10,16 +10,16 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 )
 
 // churnVerifiedTopics keeps replacing and deleting keys, in transactions of which some abort, until stop is called.
-func churnVerifiedTopics(t *testing.T, seeds []string) (stop func()) {
+func churnVerifiedTopics(t *testing.T, e *e2e.Endpoint) (stop func()) {
 	ctx, cancel := context.WithCancel(t.Context())
-	p, result := kafkaClient(t, seeds, kgo.TransactionalID("churn"), kgo.ProducerLinger(0)), make(chan error, 1)
+	p, result := e.ManualClient(kgo.TransactionalID("churn"), kgo.ProducerLinger(0)), make(chan error, 1)
 	round := func(i int) error {
 		if err := p.BeginTransaction(); err != nil {
 			return err
@@ -52,36 +52,40 @@ func churnVerifiedTopics(t *testing.T, seeds []string) (stop func()) {
 func TestVerifyMirrorUnderLoadAndAfterPromotion(t *testing.T) {
 	t.Parallel()
 	opt := harness.Options{Settings: fastCompaction}
-	source, target := start(t, 1, opt).Bootstrap(), start(t, 1, opt).Bootstrap()
-	from := "--from-brokers " + strings.Join(source, ",")
+	source, target := e2e.Start(t, 1, opt).Endpoint, e2e.Start(t, 1, opt).Endpoint
+	from := "--from-brokers " + strings.Join(source.Seeds(), ",")
 	createBackedUpTopics(t, source)
 	fillBackedUpTopics(t, source, 0)
-	cli(t, target, 0, "mirror create m %s", from)
-	require.Contains(t, cli(t, target, 20, "mirror verify m %s", from), "not mirrored yet")
-	copier := cliCommand(t, target, "mirror run m --interval 200ms %s", from)
+	target.CLIf("mirror create m %s", from).RequireExit(0)
+	require.Contains(t, target.CLIf("mirror verify m %s", from).RequireExit(20).Output(), "not mirrored yet")
+	copier := target.Commandf("mirror run m --interval 200ms %s", from)
 	require.NoError(t, copier.Start())
 	t.Cleanup(func() { _ = copier.Wait() }) // the test's context kills it
-	eventually(t, time.Minute, "the copier to catch up", func() bool {
-		return cliCommand(t, target, "mirror promote m --dry-run %s", from).Run() == nil
+	e2e.Await(t, time.Minute, "the copier to catch up", func() error {
+		result := target.CLIf("mirror promote m --dry-run %s", from)
+		return e2e.Check(result.Code == 0, result)
 	})
 
 	stop := churnVerifiedTopics(t, source)
 	for began, runs := time.Now(), 0; runs < 3 || time.Since(began) < 2*time.Second; runs++ {
-		cli(t, target, 0, "mirror verify m %s", from)
+		target.CLIf("mirror verify m %s", from).RequireExit(0)
 	}
 	stop()
-	cli(t, target, 0, "mirror promote m --settle 0s %s", from)
-	sendBatch(t, kafkaClient(t, target), "plain", 1, "local")
-	sendBatch(t, kafkaClient(t, source), "plain", 1, "stranded", "stranded")
-	out := cli(t, target, 0, "mirror verify m %s", from)
+	target.CLIf("mirror promote m --settle 0s %s", from).RequireExit(0)
+	e2e.SendBatch(t, target.ManualClient(), "plain", 1, "local")
+	e2e.SendBatch(t, source.ManualClient(), "plain", 1, "stranded", "stranded")
+	out := target.CLIf("mirror verify m %s", from).RequireExit(0).Output()
 	require.Regexp(t, `plain +0 +equal +batch +1-8 +0`, out)
 	require.Regexp(t, `plain +1 +equal +batch +0-2 +2 +promoted: the lag will not be copied`, out)
 	require.Regexp(t, `compacted +2 +equal +key`, out)
 
-	_, err := kadm.NewClient(kafkaClient(t, source)).UpdatePartitions(t.Context(), 4, "plain")
+	_, err := source.KafkaAdmin().UpdatePartitions(t.Context(), 4, "plain")
 	require.NoError(t, err)
-	eventually(t, time.Minute, "the new partition", func() bool { return cliCommand(t, target, "mirror verify m %s", from).Run() != nil })
-	require.Equal(t, "plain\n", cli(t, target, 20, "mirror verify m -q -o name %s", from))
-	cli(t, target, 0, "mirror verify m compacted %s", from)
-	cli(t, target, 4, "mirror verify m unknown %s", from)
+	e2e.Await(t, time.Minute, "the new partition", func() error {
+		result := target.CLIf("mirror verify m %s", from)
+		return e2e.Check(result.Code != 0, result)
+	})
+	require.Equal(t, "plain\n", target.CLIf("mirror verify m -q -o name %s", from).RequireExit(20).Output())
+	target.CLIf("mirror verify m compacted %s", from).RequireExit(0)
+	target.CLIf("mirror verify m unknown %s", from).RequireExit(4)
 }

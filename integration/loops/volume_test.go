@@ -12,13 +12,14 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 )
 
 const volumeBytes = 2 << 30 // of each volume; its file is sparse
 
 // volumes puts the data directory of every node, none of which has started, on a file system of its own. It returns false where this user
 // may not mount one.
-func volumes(t *testing.T, c *harness.Cluster) bool {
+func volumes(t *testing.T, c *e2e.Cluster) bool {
 	t.Helper()
 	for _, n := range c.Nodes {
 		image := image(n)
@@ -27,17 +28,17 @@ func volumes(t *testing.T, c *harness.Cluster) bool {
 		require.NoError(t, f.Truncate(volumeBytes))
 		require.NoError(t, f.Close())
 		if out, err := exec.Command("mkfs.ext4", "-q", image).CombinedOutput(); err != nil {
-			fmt.Println("NOT TESTED: snapshots of volumes, because there is no mkfs.ext4:", err, string(out))
+			t.Log("NOT TESTED: snapshots of volumes, because there is no mkfs.ext4:", err, string(out))
 			return false
 		}
 		require.NoError(t, os.MkdirAll(n.DataDir(), 0o755))
 		if out, err := exec.Command("mount", "-o", "loop", image, n.DataDir()).CombinedOutput(); err != nil {
-			fmt.Println("NOT TESTED: snapshots of volumes, because this user may not mount them:", err, string(out))
+			t.Log("NOT TESTED: snapshots of volumes, because this user may not mount them:", err, string(out))
 			return false
 		}
 		t.Cleanup(func() {
 			_ = c.Close() // or the file system is busy
-			must(t, "umount", n.DataDir())
+			e2e.Exec(t, "umount", n.DataDir())
 		})
 	}
 	return true
@@ -49,22 +50,16 @@ func image(n *harness.Node) string { return filepath.Join(n.Dir, "volume") }
 func snapshot(t *testing.T, n *harness.Node) string {
 	t.Helper()
 	to := filepath.Join(t.TempDir(), fmt.Sprintf("snapshot-%d", n.ID))
-	must(t, "fsfreeze", "-f", n.DataDir())
-	defer must(t, "fsfreeze", "-u", n.DataDir())
-	must(t, "cp", "--sparse=always", image(n), to)
+	e2e.Exec(t, "fsfreeze", "-f", n.DataDir())
+	defer e2e.Exec(t, "fsfreeze", "-u", n.DataDir())
+	e2e.Exec(t, "cp", "--sparse=always", image(n), to)
 	return to
 }
 
 // rollBack puts a stopped node's volume back to a snapshot.
 func rollBack(t *testing.T, n *harness.Node, to string) {
 	t.Helper()
-	must(t, "umount", n.DataDir())
-	must(t, "cp", "--sparse=always", to, image(n))
-	must(t, "mount", "-o", "loop", image(n), n.DataDir())
-}
-
-func must(t *testing.T, command ...string) {
-	t.Helper()
-	out, err := exec.Command(command[0], command[1:]...).CombinedOutput()
-	require.NoError(t, err, "%v: %s", command, out)
+	e2e.Exec(t, "umount", n.DataDir())
+	e2e.Exec(t, "cp", "--sparse=always", to, image(n))
+	e2e.Exec(t, "mount", "-o", "loop", image(n), n.DataDir())
 }

@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/logstore/vfs"
 	"cordwood/transport/client"
 )
@@ -22,23 +23,23 @@ import (
 // awaitReason waits until health, asked through a node, has a reason of the kind.
 func awaitReason(t *testing.T, through *harness.Node, kind string) (reason client.Reason) {
 	t.Helper()
-	eventually(t, 30*time.Second, "health reports "+kind, func() bool {
+	e2e.Await(t, 30*time.Second, "health reports "+kind, func() error {
 		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Second)
 		defer cancel()
 		cl, err := client.Connect(ctx, client.Options{Seeds: []string{through.External}, Timeout: 5 * time.Second})
 		if err != nil {
-			return false
+			return err
 		}
 		defer cl.Close()
 		h, err := cl.Health(ctx)
 		if err != nil {
-			return false
+			return err
 		}
 		i := slices.IndexFunc(h.Reasons, func(r client.Reason) bool { return r.Kind == kind })
 		if i >= 0 {
 			reason = h.Reasons[i]
 		}
-		return i >= 0
+		return e2e.Check(i >= 0, h.Reasons)
 	})
 	return reason
 }
@@ -50,21 +51,21 @@ func TestIsolatedLeaderAcceptsAcksOneOnlyIfConfigured(t *testing.T) {
 	for setting, acceptedBy := range map[string][]string{"false": nil, "true": {"min1"}} {
 		t.Run(setting, func(t *testing.T) {
 			t.Parallel()
-			c := start(t, 3, harness.Options{Settings: "replication: { isolated_writes: " + setting + " }"})
+			c := e2e.Start(t, 3, harness.Options{Settings: "replication: { isolated_writes: " + setting + " }"})
 			last := c.Node(1)
 			topics := []string{"min1", "min2"}
 			for _, name := range topics {
-				assigned(t, c, name, [][]int{{1, 2, 3}}, "min.insync.replicas="+strings.TrimPrefix(name, "min"))
-				inSync(t, c, name)
+				c.CreateTopicOn(name, [][]int32{{1, 2, 3}}, "min.insync.replicas="+strings.TrimPrefix(name, "min"))
+				c.AwaitInSync(name)
 			}
 			for _, n := range c.Nodes[1:] {
 				require.NoError(t, n.Pause())
 			}
 			rejecting := map[string]string{"false": "2 partitions", "true": "1 partition"}[setting]
-			eventually(t, 30*time.Second, "the redirect is over", func() bool {
+			e2e.Await(t, 30*time.Second, "the redirect is over", func() error {
 				detail := awaitReason(t, last, client.WritesRejected).Details[0]
-				return strings.HasPrefix(detail, "node 1 rejects all writes to "+rejecting+":") &&
-					strings.Contains(detail, "replication.isolated_writes")
+				counted := strings.HasPrefix(detail, "node 1 rejects all writes to "+rejecting+":")
+				return e2e.Check(counted && strings.Contains(detail, "replication.isolated_writes"), detail)
 			})
 			require.Equal(t, []int32{2, 3}, awaitReason(t, last, client.NodeDown).Nodes)
 
@@ -81,9 +82,8 @@ func TestIsolatedLeaderAcceptsAcksOneOnlyIfConfigured(t *testing.T) {
 
 // acceptsAcksOne reports whether a producer that can reach only this node gets a record acknowledged within three seconds.
 func acceptsAcksOne(t *testing.T, n *harness.Node, topic string) bool {
-	producer, err := kgo.NewClient(kgo.SeedBrokers(n.External), kgo.Dialer(dialOnly(n)), kgo.MetadataMinAge(100*time.Millisecond),
+	producer := e2e.At(t, n.External).Client(kgo.Dialer(dialOnly(n)), kgo.MetadataMinAge(100*time.Millisecond),
 		kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
-	require.NoError(t, err)
 	defer producer.Close()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
 	defer cancel()
@@ -103,20 +103,20 @@ func dialOnly(n *harness.Node) func(ctx context.Context, network, address string
 // TestHungDiskMovesLeadership lets the leader's next write hang. No call returns, so no latency is ever measured.
 func TestHungDiskMovesLeadership(t *testing.T) {
 	t.Parallel()
-	c := start(t, 3, harness.Options{})
-	assigned(t, c, "hung", [][]int{{1, 2, 3}})
-	inSync(t, c, "hung")
+	c := e2e.Start(t, 3, harness.Options{})
+	c.CreateTopicOn("hung", [][]int32{{1, 2, 3}})
+	c.AwaitInSync("hung")
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
-	w := write(t, c, "hung", "a", 20)
+	w := c.StartWriter("hung", "a", 20)
 	require.NoError(t, w.WaitAcked(ctx, 5))
-	mark := markLogs(t, c)
+	mark := c.MarkLogs()
 	require.NoError(t, c.Node(1).SetRules(vfs.Rule{Op: vfs.OpWrite, Path: "*.log", Delay: vfs.Duration(25 * time.Second), Times: 1}))
 	require.Equal(t, []int32{1}, awaitReason(t, c.Node(2), client.DiskSlow).Nodes)
-	waitPartitions(t, c.Node(2), "hung", 20*time.Second, "another leader", func(v partitionView) bool { return v.leader > 1 })
-	eventually(t, 10*time.Second, "node 1 releases its clients", func() bool {
-		return slices.ContainsFunc(logsSince(t, c, mark), func(l logLine) bool { return strings.Contains(l.Msg, "closed all connections") })
+	e2e.AwaitPartitions(t, c.Node(2), "hung", 20*time.Second, "another leader", func(v client.Partition) bool { return v.Leader > 1 })
+	c.AwaitLog(mark, 10*time.Second, "node 1 releases its clients", func(l e2e.LogLine) bool {
+		return strings.Contains(l.Msg, "closed all connections")
 	})
 	require.NoError(t, w.WaitAcked(ctx, 20))
-	require.Equal(t, "ok", stopped(t, c, "hung", w).Verdict)
+	require.Equal(t, "ok", c.StopAndVerify("hung", w).Verdict)
 }

@@ -5,7 +5,6 @@ package torture
 import (
 	"bytes"
 	"errors"
-	"flag"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -13,10 +12,9 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/torture/history"
 )
-
-var binaryFlag = flag.String("binary", "../../bin/cordwood", "the binary under test")
 
 // lostOnly returns the number of lost writes in a report, and how many of them are allowed.
 func lostOnly(r history.Report) (count, allowed int) {
@@ -65,13 +63,8 @@ func TestAcksOneMayLoseWhatAcksAllMayNot(t *testing.T) {
 // torture runs the binary and returns its output and exit code.
 func torture(t *testing.T, args ...string) (string, int) {
 	t.Helper()
-	out, err := exec.CommandContext(t.Context(), *binaryFlag, append([]string{"torture"}, args...)...).CombinedOutput()
-	var ended *exec.ExitError
-	if err != nil && !errors.As(err, &ended) {
-		t.Fatal(err)
-	}
-	if ended != nil {
-		return string(out), ended.ExitCode()
-	}
-	return string(out), 0
+	cmd := exec.CommandContext(t.Context(), e2e.Binary(t), append([]string{"torture"}, args...)...)
+	out, err := cmd.CombinedOutput()
+	require.NotNil(t, cmd.ProcessState, "%v", err)
+	return string(out), cmd.ProcessState.ExitCode()
 }

@@ -79,7 +79,7 @@ func TestEveryPlantedFaultIsFound(t *testing.T) {
 				break
 			}
 		}
-		fmt.Printf("%-16s %-9t %s\n", p.name, ok, how)
+		t.Logf("%-16s %-9t %s", p.name, ok, how)
 		if !ok {
 			missed++
 		}

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/torture/nemesis"
 )
 
@@ -19,20 +20,14 @@ import (
 // get OFFSET_OUT_OF_RANGE, because it would then start again from the beginning of the log.
 func TestCutOffLeaderResetsNoConsumer(t *testing.T) {
 	const topic, most = "t", time.Minute
-	seed := uint64(time.Now().UnixNano())
-	t.Logf("seed %d", seed)
-	p, err := NewProcesses(ProcessOptions{Binary: *binaryFlag, Dir: t.TempDir(), Nodes: 3, Seed: seed})
+	p, err := NewProcesses(ProcessOptions{Binary: e2e.Binary(t), Dir: t.TempDir(), Nodes: 3, Seed: e2e.Seed(t)})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, p.Close()) }()
 	ctx, cancel := context.WithTimeout(t.Context(), 3*most)
 	defer cancel()
 	require.NoError(t, p.Start(ctx))
 	client := func(seeds []string, more ...kgo.Opt) *kgo.Client {
-		t.Helper()
-		c, err := kgo.NewClient(append([]kgo.Opt{kgo.SeedBrokers(seeds...), kgo.MetadataMinAge(50 * time.Millisecond)}, more...)...)
-		require.NoError(t, err)
-		t.Cleanup(c.Close)
-		return c
+		return e2e.At(t, seeds...).Client(append([]kgo.Opt{kgo.MetadataMinAge(50 * time.Millisecond)}, more...)...)
 	}
 	send := func(c *kgo.Client, n int) (last int64) {
 		t.Helper()

@@ -4,32 +4,26 @@ package nemesis
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"flag"
 	"fmt"
-	"os"
-	"os/exec"
-	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
-	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/torture/history"
 	"cordwood/integration/torture/workload"
 )
 
 var (
-	binary = flag.String("binary", "../../../bin/cordwood", "the binary under test")
-	seed   = flag.Uint64("seed", 0, "seed of random choices; 0 draws one")
-	size   = flag.Int("nodes", 5, "nodes of schedules")
-	long   = flag.Duration("for", time.Minute, "how long schedules run")
+	size = flag.Int("nodes", 5, "nodes of schedules")
+	long = flag.Duration("for", time.Minute, "how long schedules run")
 )
 
 const (
@@ -46,7 +40,7 @@ var realTopics = map[string][]string{
 
 // real is a cluster of child processes, with clients that write to every topic.
 type real struct {
-	c       *harness.Cluster
+	c       *e2e.Cluster
 	p       *Processes
 	site    *Site
 	writers map[string]*workload.Writer
@@ -55,53 +49,21 @@ type real struct {
 
 func newReal(t *testing.T, nodes int) *real {
 	t.Helper()
-	r := &real{writers: map[string]*workload.Writer{}, seed: *seed}
-	if r.seed == 0 {
-		r.seed = uint64(time.Now().UnixNano())
-	}
-	t.Logf("seed %d", r.seed)
-	c, err := harness.New(harness.Options{Binary: *binary, Nodes: nodes, Dir: t.TempDir(), Edges: &harness.EdgeOptions{Seed: r.seed},
+	r := &real{writers: map[string]*workload.Writer{}, seed: e2e.Seed(t)}
+	r.c = e2e.Prepare(t, nodes, harness.Options{Edges: &harness.EdgeOptions{Seed: r.seed},
 		ClusterSettings: []string{"session_timeout: " + shortSession.String()},
 		RaftSettings:    []string{"snapshot_threshold: 16", "snapshot_interval: 2s"}})
-	require.NoError(t, err)
-	t.Cleanup(func() {
-		if t.Failed() {
-			dir, err := os.MkdirTemp("", "cordwood-nemesis-")
-			require.NoError(t, err)
-			for _, n := range c.Nodes {
-				b, err := os.ReadFile(n.LogFile())
-				require.NoError(t, err)
-				require.NoError(t, os.WriteFile(filepath.Join(dir, fmt.Sprintf("n%d.log", n.ID)), b, 0o644))
-			}
-			t.Logf("logs are in %s", dir)
-		}
-		require.NoError(t, c.Close())
-	})
-	require.NoError(t, c.Start())
-	require.NoError(t, c.WaitReady(t.Context(), wholeWithin))
-	r.c, r.p = c, NewProcesses(c)
-	client, err := kgo.NewClient(kgo.SeedBrokers(c.Bootstrap()...))
-	require.NoError(t, err)
-	defer client.Close()
-	admin := kadm.NewClient(client)
+	r.c.StartAll(wholeWithin)
+	r.p = NewProcesses(r.c.Cluster)
 	var names []string
 	for name, settings := range realTopics {
-		configs := map[string]*string{}
-		for _, s := range settings {
-			k, v, _ := strings.Cut(s, "=")
-			configs[k] = &v
-		}
-		_, err := admin.CreateTopic(t.Context(), 3, 3, configs, name)
-		require.NoError(t, err)
+		r.c.CreateTopic(name, 3, settings...)
 		names = append(names, name)
 	}
 	r.site = NewSite(r.p, Options{Topics: names, Session: shortSession, Lag: 2 * time.Second})
 	r.whole(t)
 	for _, name := range names {
-		w, err := workload.StartWriter(workload.WriterOptions{Seeds: c.Bootstrap(), Topic: name, Tag: name,
-			File: filepath.Join(t.TempDir(), name), Rate: 100, Size: 200})
-		require.NoError(t, err)
-		r.writers[name] = w
+		r.writers[name] = r.c.StartWriter(name, name, 100)
 	}
 	r.acked(t, 50)
 	return r
@@ -137,11 +99,8 @@ func (r *real) verified(t *testing.T) {
 	t.Helper()
 	for name, w := range r.writers {
 		require.NoError(t, w.Stop(wholeWithin), name)
-		out, err := exec.CommandContext(t.Context(), *binary, "-b", strings.Join(r.c.Bootstrap(), ","), "verify", name, "-o", "json",
-			w.File).Output()
-		var v struct{ Verdict string }
-		require.NoError(t, json.Unmarshal(out, &v), "%s: %v", out, err)
-		require.Equal(t, "ok", v.Verdict, "%s: %s", name, out)
+		v := r.c.Verify(name, w.File)
+		require.Equal(t, "ok", v.Verdict, "%s: %+v", name, v)
 	}
 }
 
@@ -293,9 +252,7 @@ func TestNodeCutInOneDirectionIsFenced(t *testing.T) {
 			}
 			require.NoError(t, r.c.Edges.Cut(x[0], x[1]))
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
-		require.NoError(t, eventually(ctx, func() error { return fenced([]int{1}, r.view(ctx, []int{1})) }), "what node 1 %s is cut", way)
-		cancel()
+		e2e.Await(t, 20*time.Second, "what node 1 "+way+" is cut", func() error { return fenced([]int{1}, r.view(t.Context(), []int{1})) })
 		r.acked(t, 20)
 		r.c.Edges.Heal()
 		r.whole(t)
@@ -319,23 +276,19 @@ func TestDiskFaultsOnRealNodes(t *testing.T) {
 // Nodes must use the clocks that the test gives them, and wrong clocks must lose nothing.
 func TestClockFaultsOnRealNodes(t *testing.T) {
 	r := newReal(t, 3)
-	client, err := kgo.NewClient(kgo.SeedBrokers(r.c.Bootstrap()...), kgo.ConsumeTopics("told"))
-	require.NoError(t, err)
-	defer client.Close()
-	appendTime := "LogAppendTime"
-	_, err = kadm.NewClient(client).CreateTopic(t.Context(), 1, 3, map[string]*string{"message.timestamp.type": &appendTime}, "told")
-	require.NoError(t, err)
+	r.c.CreateTopic("told", 1, "message.timestamp.type=LogAppendTime")
+	client := r.c.Client(kgo.ConsumeTopics("told"))
 	const ahead = 5 * time.Hour
 	for _, n := range r.c.Nodes {
 		require.NoError(t, n.SetClock(ahead))
 	}
-	require.Eventually(t, func() bool {
-		if client.ProduceSync(t.Context(), &kgo.Record{Topic: "told", Value: []byte("x")}).FirstErr() != nil {
-			return false
+	e2e.Await(t, wholeWithin, "a record's time is its leader's", func() error {
+		if err := client.ProduceSync(t.Context(), &kgo.Record{Topic: "told", Value: []byte("x")}).FirstErr(); err != nil {
+			return err
 		}
 		got := client.PollFetches(t.Context()).Records()
-		return len(got) > 0 && (time.Until(got[len(got)-1].Timestamp)-ahead).Abs() < time.Minute
-	}, wholeWithin, 50*time.Millisecond, "a record's time is its leader's")
+		return e2e.Check(len(got) > 0 && (time.Until(got[len(got)-1].Timestamp)-ahead).Abs() < time.Minute, got)
+	})
 	for _, n := range r.c.Nodes {
 		require.NoError(t, n.SetClock(0))
 	}
@@ -347,14 +300,12 @@ func TestClockFaultsOnRealNodes(t *testing.T) {
 
 func TestMetadataFaultsOnRealNodes(t *testing.T) {
 	r := newReal(t, 3)
-	require.Eventually(t, func() bool {
-		for _, n := range r.c.Nodes {
-			if s, err := snapshotsIn(n.DataDir()); err != nil || len(s) == 0 {
-				return false
-			}
-		}
-		return true
-	}, wholeWithin, 50*time.Millisecond, "each node has a snapshot")
+	for _, n := range r.c.Nodes {
+		e2e.Await(t, wholeWithin, fmt.Sprintf("node %d has a snapshot", n.ID), func() error {
+			snapshots, err := snapshotsIn(n.DataDir())
+			return e2e.Check(err == nil && len(snapshots) > 0, err)
+		})
+	}
 	r.done(t, "snapshot", nil)
 	for range 3 {
 		r.done(t, "checkpoints", nil)
