@@ -13,6 +13,7 @@ import (
 	"net/http"
 	"slices"
 	"strings"
+	"sync"
 	"time"
 
 	"cordwood/docs"
@@ -109,8 +110,8 @@ var (
 	openAPI, _ = embedded.ReadFile("openapi.json")
 )
 
-// etag changes with every version of the pages.
-var etag = func() string {
+// etag changes with every version of the pages. It is computed on first use, since every command would pay for it at startup.
+var etag = sync.OnceValue(func() string {
 	sum := sha256.New()
 	for _, all := range []fs.FS{files, docs.Operate} {
 		_ = fs.WalkDir(all, ".", func(name string, d fs.DirEntry, err error) error {
@@ -122,7 +123,7 @@ var etag = func() string {
 		})
 	}
 	return fmt.Sprintf("%q", fmt.Sprintf("%x", sum.Sum(nil)[:8]))
-}()
+})
 
 func must[T any](v T, err error) T {
 	if err != nil {
@@ -205,8 +206,8 @@ func (c *Console) page(next http.Handler) http.Handler {
 			return
 		}
 		w.Header().Set("Cache-Control", "no-cache") // the files change with an upgrade
-		w.Header().Set("ETag", etag)
-		if strings.Contains(r.Header.Get("If-None-Match"), etag) {
+		w.Header().Set("ETag", etag())
+		if strings.Contains(r.Header.Get("If-None-Match"), etag()) {
 			w.WriteHeader(http.StatusNotModified)
 			return
 		}
