@@ -4,6 +4,7 @@ import (
 	"context"
 	"flag"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -22,6 +23,7 @@ import (
 var (
 	budgetFlag = flag.Duration("budget", 0, "look for every mutant, with random schedules for at most this long each")
 	onlyFlag   = flag.String("mutants", "", "look for these alone, separated by commas")
+	sampleFlag = flag.Int("sample", 0, "look for this many mutants alone, chosen by -from")
 )
 
 // inStructure are checks that cannot be dropped: there is no code in which they could fail.
@@ -68,7 +70,11 @@ func TestFindsEveryMutant(t *testing.T) {
 		t.Skip("run by make sim-mutants")
 	}
 	mutants := slices.Concat(mutant.Checks, mutant.Compaction, mutant.Groups, mutant.Transactions, mutant.FollowerReads, mutant.Imports,
-		mutant.Clocks, mutant.Reachability)
+		mutant.Placement, mutant.Clocks, mutant.Reachability)
+	if *sampleFlag > 0 {
+		rand.New(rand.NewPCG(*fromFlag, 0)).Shuffle(len(mutants), func(i, j int) { mutants[i], mutants[j] = mutants[j], mutants[i] })
+		mutants = mutants[:*sampleFlag]
+	}
 	if *onlyFlag != "" {
 		mutants = nil
 		for name := range strings.SplitSeq(*onlyFlag, ",") {
@@ -78,21 +84,25 @@ func TestFindsEveryMutant(t *testing.T) {
 		}
 	}
 	h := hunt{t: t, mutants: mutants, binaries: buildMutants(t, mutants), findings: make([]finding, len(mutants))}
-	if *onlyFlag != "" {
-		h.round(*budgetFlag, func(finding) bool { return true })
-	} else { // most are found soon: spend the whole budget only where that is needed
-		h.round(*budgetFlag/firstShare, func(finding) bool { return true })
-		h.round(*budgetFlag/secondShare, h.needed)
-		h.round(*budgetFlag/thirdShare, func(f finding) bool { return !f.found() || h.needed(f) })
-		h.round(*budgetFlag, func(f finding) bool { return !f.found() && h.needed(f) })
-		h.round(*budgetFlag, h.needed)
+	if *onlyFlag != "" || *sampleFlag > 0 {
+		missing := func(f finding) bool { return !f.found() }
+		h.round(*budgetFlag/firstShare, missing)
+		h.round(*budgetFlag, missing)
+		require.False(t, slices.ContainsFunc(h.findings, missing), "a mutant was not found")
+		return
 	}
+	// Most are found soon: spend the whole budget only where that is needed.
+	h.round(*budgetFlag/firstShare, func(finding) bool { return true })
+	h.round(*budgetFlag/secondShare, h.needed)
+	h.round(*budgetFlag/thirdShare, func(f finding) bool { return !f.found() || h.needed(f) })
+	h.round(*budgetFlag, func(f finding) bool { return !f.found() && h.needed(f) })
+	h.round(*budgetFlag, h.needed)
 	all, random := h.count()
 	for name, why := range inStructure {
 		fmt.Printf("%-20s cannot be dropped: %s\n", name, why)
 	}
 	fmt.Printf("%d of %d found, %d by random schedules (transactions and follower reads aside)\n", all, len(mutants)+len(inStructure), random)
-	if *onlyFlag == "" && (all < atLeast || random < atLeastRandom) {
+	if all < atLeast || random < atLeastRandom {
 		t.Errorf("at least %d have to be found, %d by random schedules", atLeast, atLeastRandom)
 	}
 }
