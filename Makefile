@@ -1,7 +1,8 @@
-# A "##@" line begins a group of make help; what follows "##" on a target's line is its help. Everyday groups come first.
-# integration/names_test.go checks that each test named here exists.
-# The tag sends raft's and bolt's metrics to one sink; every build and test uses it.
-export GOFLAGS = -tags=hashicorpmetrics
+# A "##@" line begins a group of make help-all; what follows "##" on a target's line is its help.
+# integration/targets_test.go checks that the targets and the tests of real nodes name each other.
+# Builds, tests and linters use the same flags, so that they share compiled packages. go.mod explains the tag.
+export GOFLAGS = -tags=hashicorpmetrics -trimpath
+export CGO_ENABLED = 0
 VERSION ?= v0.1.0+$(shell git rev-parse --short=12 HEAD 2>/dev/null || echo unknown)
 LDFLAGS  = -s -w -X main.version=$(VERSION)
 ROUNDS  ?= 2
@@ -16,14 +17,15 @@ BUDGET  ?= 5m
 MUTANTS ?=
 CASES   ?=
 SAMPLE  ?= 0
-AT_ONCE ?= 8
+AT_ONCE ?= 6
+FUZZ_FOR ?= 10s
+FUZZERS ?=
 PAGE    ?=
 MINIO   ?= $(shell command -v minio)
-LOADED   = TestKilledNodes|TestRollingRestart|TestPowerLoss|TestLiveChanges
-MEASURED = TestLatencyDuringBalance|TestDecommissionOfDead|TestPausedFollower|TestCrowd|TestMorePartitions
-LOOP     = go test -tags "hashicorpmetrics integration" -count 1 -timeout 60m ./integration/loops -v
-RELEASED = TestReleasedData|TestPreviousVersion
 # Most tests wait for timers, so more of them run at once than there are cores. Vet is left to make lint.
+TAGGED   = go test -tags "hashicorpmetrics integration" -vet=off -count 1 -timeout 90m
+E2E      = -v -target $@ -parallel $(AT_ONCE) -rounds $(ROUNDS) -seed $(SEED)
+LOOP     = $(TAGGED) ./integration/loops $(E2E)
 PARALLEL = -p 4 -parallel 8
 export COMPOSE ?= $(if $(shell command -v docker-compose),docker-compose,docker compose)
 OVERRIDES = $(if $(filter 1,$(DEV)),:configs/docker/compose.dev.yml)$(if $(filter 1,$(MONITORING)),:configs/docker/compose.monitoring.yml)
@@ -34,20 +36,25 @@ BROWSER ?= $(shell command -v chromium chromium-browser google-chrome chrome 2>/
 ##@ Every day
 
 .PHONY: help
-help: ## list the targets
-	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z-]+:.*## / { printf "  %-18s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
+help: ## list the everyday and pre-submit targets
+	@$(MAKE) -s help-all | sed '/^Clients and deployments/,$$d'
+	@echo "make help-all lists the other targets."
+
+.PHONY: help-all
+help-all: ## list all targets
+	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  %-20s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: build
 build: ## build bin/cordwood, one static binary
-	CGO_ENABLED=0 go build -trimpath -buildvcs=false -ldflags "$(LDFLAGS)" -o bin/cordwood ./cmd/cordwood
+	go build -buildvcs=false -ldflags "$(LDFLAGS)" -o bin/cordwood ./cmd/cordwood
 
 .PHONY: install
 install: ## install cordwood into GOBIN
-	CGO_ENABLED=0 go install -trimpath -buildvcs=false -ldflags "$(LDFLAGS)" ./cmd/cordwood
+	go install -buildvcs=false -ldflags "$(LDFLAGS)" ./cmd/cordwood
 
 .PHONY: test
 test: ## run the unit tests; needs nothing but Go
-	go test -vet=off $(PARALLEL) ./...
+	@go run ./integration/internal/progress -vet=off $(PARALLEL) ./...
 
 .PHONY: demo
 demo: build ## start three nodes, kill the leader, show that nothing is lost
@@ -79,23 +86,32 @@ clean: ## remove what was built
 lint: ## check formatting, vet, run the linters
 	@test -z "$$(gofmt -l $$(git ls-files '*.go'))" || { echo "not formatted:"; gofmt -l $$(git ls-files '*.go'); exit 1; }
 	go vet -tags "hashicorpmetrics integration" ./...
-	GOFLAGS= go tool -modfile=tools/go.mod golangci-lint run ./...
-	GOFLAGS= go tool -modfile=tools/go.mod golangci-lint run --enable-only errcheck --new-from-rev 02c3329 ./...
+	linter=$$(GOFLAGS= CGO_ENABLED= go tool -modfile=tools/go.mod -n golangci-lint) && \
+	  $$linter run ./... && $$linter run --enable-only errcheck --new-from-rev 02c3329 ./...
 
 .PHONY: race
-race: ## run the unit tests under the race detector, except those that only read the source
-	go test -vet=off -race -parallel 4 $$(go list ./... | grep -vx cordwood/integration)
+race: ## run the unit tests under the race detector, except in packages that start no goroutines
+	CGO_ENABLED=1 go test -vet=off -race -parallel 4 $$(go list ./... | grep -Evx 'cordwood/(integration|integration/sim|fsm/.*)')
 
 .PHONY: integration
-integration: build ## run real nodes on loopback: a few rounds of every fault loop
-	$(LOOP) -run '$(LOADED)' -rounds $(ROUNDS) -seed $(SEED)
-	$(LOOP) -skip '$(LOADED)|$(MEASURED)|$(RELEASED)|TestComposeGuides|TestPartialFaults|^TestMirror' -rounds 1 -seed $(SEED) -slow-for 15s
-	$(LOOP) -run '^TestMirror' -parallel 6
+integration: ROUNDS = 0
+integration: build ## run real nodes on loopback: every test that does not opt in to another target
+	$(LOOP) -slow-for 15s
 
 .PHONY: compat
 compat: build ## check that the public surface and the data of every release still work (RECORD=<commit> pins a new one)
-	go test -tags "hashicorpmetrics integration" -count 1 ./integration/compat -record "$(RECORD)"
+	$(TAGGED) ./integration/compat -record "$(RECORD)"
 	$(LOOP) -run TestReleasedData -record "$(RECORD)"
+
+.PHONY: fuzz
+fuzz: ## run every fuzz function (FUZZ_FOR=10s each, FUZZERS="FuzzA FuzzB")
+	tools/fuzz.sh $(FUZZ_FOR) $(FUZZERS)
+
+.PHONY: sample
+sample: build ## run a few of the nemesis tests, mutants and fuzz functions, chosen by SEED
+	tools/sample.sh $(SEED)
+
+##@ Clients and deployments
 
 .PHONY: guides
 guides: image ## run the commands of the README and the compose guides, and compare their output
@@ -129,7 +145,7 @@ first-program: build ## run the programs of docs/start/first-program.md with the
 
 .PHONY: dev-test
 dev-test: build ## check every fault of cordwood dev with a real client, and that it leaves nothing behind
-	go test -tags "hashicorpmetrics integration" -count 1 -parallel 4 ./integration/dev -run TestDev
+	$(TAGGED) ./integration/dev -run TestDev -parallel 4
 
 .PHONY: examples
 examples: build $(if $(filter testcontainers,$(or $(EXAMPLES),testcontainers)),image) ## run the examples of cordwood dev (EXAMPLES="go python node java testcontainers")
@@ -137,8 +153,8 @@ examples: build $(if $(filter testcontainers,$(or $(EXAMPLES),testcontainers)),i
 
 .PHONY: check-clients
 check-clients: ## vet and test the client matrix, which is a module of its own
-	CGO_ENABLED=0 go vet -C integration/clients . ./kfake ./franztests
-	CGO_ENABLED=0 go test -C integration/clients . ./kfake ./franztests
+	go vet -C integration/clients . ./kfake ./franztests
+	go test -C integration/clients . ./kfake ./franztests
 
 .PHONY: compose
 compose: image ## test the cluster of docker-compose.yml, and compose files written for Kafka's images
@@ -147,7 +163,7 @@ compose: image ## test the cluster of docker-compose.yml, and compose files writ
 
 .PHONY: helm-test
 helm-test: build ## install the Helm chart on a real API server and run its pods (needs root, helm, etcd, Prometheus and the Kubernetes servers)
-	go test -tags "hashicorpmetrics integration" ./integration/helm -count 1 -v -timeout 40m
+	$(TAGGED) ./integration/helm $(E2E) -binary "$(CURDIR)/bin/cordwood"
 
 .PHONY: console-test
 console-test: build ## drive the console in a browser against three live nodes (needs Node and Chromium; ARGS="pages breakIt")
@@ -175,55 +191,61 @@ torture-page: ## check the HTML report of torture in a browser (BROWSER=/path/to
 
 .PHONY: kill-loops
 kill-loops: build ## kill -9 the leader, a follower, the controller, all nodes, under load
-	$(LOOP) -run TestKilledNodes -rounds $(ROUNDS) -seed $(SEED)
+	$(LOOP) -run TestKilledNodes
 
 .PHONY: rolling
 rolling: build ## restart one node after another with SIGTERM, under load
-	$(LOOP) -run TestRollingRestart -rounds $(ROUNDS) -seed $(SEED)
+	$(LOOP) -run TestRollingRestart
 
 .PHONY: failover
 failover: build ## measure how soon a killed, cut off or slow node is replaced, and when writes go on
-	$(LOOP) -run 'TestKilledLeader|TestCutOffLeader|TestSlowNode' -rounds $(ROUNDS) -seed $(SEED) -slow-for $(SLOW_FOR)
+	$(LOOP) -run 'TestKilledLeader|TestCutOffLeader|TestSlowNode' -slow-for $(SLOW_FOR)
 
 .PHONY: partial-faults
+partial-faults: AT_ONCE = 8
 partial-faults: build ## block a port or link, slow a disk, set a clock wrong: writes must resume and health must name the node (needs root; CASES=regexp,regexp SAMPLE=n)
-	$(LOOP) -run TestPartialFaults -parallel $(AT_ONCE) -cases '$(value CASES)' -sample $(SAMPLE) -seed $(SEED)
+	$(LOOP) -run TestPartialFaults -cases '$(value CASES)' -sample $(SAMPLE)
+
+.PHONY: nemesis
+nemesis: AT_ONCE = 3
+nemesis: build ## inject each fault of torture into real nodes, and check its effect and the recovery (CASES=regexp)
+	$(TAGGED) ./integration/torture/nemesis $(E2E) -run 'OnRealNodes|TestNodeCutInOneDirection' $(if $(CASES),-run '$(CASES)')
 
 .PHONY: controllers
 controllers: build ## kill and pause controllers while clients create, alter and delete topics through every node
-	$(LOOP) -run TestAdminRequests -rounds $(ROUNDS) -seed $(SEED)
+	$(LOOP) -run TestAdminRequests
 
 .PHONY: coordinator-load
 coordinator-load: build ## kill the coordinator of a million committed offsets; measure until the first correct response
-	$(LOOP) -run TestKilledCoordinatorOfManyOffsets -offsets 1000000 -rounds $(ROUNDS)
+	$(LOOP) -run TestKilledCoordinatorOfManyOffsets -offsets 1000000
 
 .PHONY: bootstrap
 bootstrap: build ## start five nodes in any order, some with wiped disks: they must form one cluster
-	$(LOOP) -run TestOneCluster -rounds $(ROUNDS) -seed $(SEED)
+	$(LOOP) -run TestOneCluster
 
 .PHONY: damage
 damage: build ## damage segments, indexes and small files of stopped nodes
-	$(LOOP) -run 'TestDamagedReplica|TestDamagedSmallFiles' -rounds $(ROUNDS) -seed $(SEED)
+	$(LOOP) -run 'TestDamagedReplica|TestDamagedSmallFiles'
 
 .PHONY: reboot
 reboot: build ## cut the power of all nodes under load; lost records must be reported
-	$(LOOP) -run TestRebootedHost -rounds $(ROUNDS) -seed $(SEED)
+	$(LOOP) -run TestRebootedHost
 
 .PHONY: powerloss
 powerloss: build ## cut the power of all nodes: topics with commit.durability=disk must lose no record and split no transaction
-	$(LOOP) -run TestPowerLoss -rounds $(ROUNDS) -seed $(SEED)
+	$(LOOP) -run TestPowerLoss
 
 .PHONY: disk-loss
 disk-loss: build ## wipe the disk of a node whose vote could then elect a leader without acknowledged records
-	$(LOOP) -run TestNodeThatLostRecords -rounds $(ROUNDS) -seed $(SEED)
+	$(LOOP) -run TestNodeThatLostRecords
 
 .PHONY: restored
 restored: build ## restore data directories from older copies; no vote may undo what was acknowledged since
-	$(LOOP) -run 'Restored|TestCopyBeside' -rounds $(ROUNDS) -seed $(SEED)
+	$(LOOP) -run 'Restored|TestCopyBeside'
 
 .PHONY: overload
 overload: build ## overload one node with malformed and slow requests; measure the p99 of normal clients
-	$(LOOP) -run TestCrowd -rounds $(ROUNDS) -seed $(SEED)
+	$(LOOP) -run TestCrowd
 
 .PHONY: descriptors
 descriptors: build ## 18,000 partitions on three nodes with 5,000 file descriptors each
@@ -231,7 +253,7 @@ descriptors: build ## 18,000 partitions on three nodes with 5,000 file descripto
 
 .PHONY: live-changes
 live-changes: build ## change commit rule, durability and replicas under load, killing a node at each step
-	$(LOOP) -run TestLiveChanges -rounds $(ROUNDS) -seed $(SEED)
+	$(LOOP) -run TestLiveChanges
 
 .PHONY: scaling
 scaling: build ## under load, grow from three nodes to five, balance, and decommission two, killing the controller at each step
@@ -239,15 +261,16 @@ scaling: build ## under load, grow from three nodes to five, balance, and decomm
 
 .PHONY: safety-predictions
 safety-predictions: build ## compare the predictions of topic safety --if-down with what happens
-	$(LOOP) -run TestWhatIf -rounds $(ROUNDS) -seed $(SEED)
+	$(LOOP) -run TestWhatIf
 
 .PHONY: false-fencing
 false-fencing: build ## fence healthy leaders and kill nodes while they register
-	$(LOOP) -run 'TestLeaderFenced|TestKillsDuring' -rounds $(ROUNDS) -seed $(SEED)
+	$(LOOP) -run 'TestLeaderFenced|TestKillsDuring'
 
 .PHONY: diagnostics
+diagnostics: ROUNDS = 1
 diagnostics: build ## a full disk, a lost majority, a foreign volume, damaged files, a killed node: what do the commands and the log say?
-	$(LOOP) -run 'TestHealthNames|TestLostMajority|TestNodeWithVolume|TestDamagedSmallFiles|TestTour' -rounds 1 -seed $(SEED)
+	$(LOOP) -run 'TestHealthNames|TestLostMajority|TestNodeWithVolume|TestDamagedSmallFiles|TestTour'
 
 .PHONY: doctor
 doctor: build ## plant faults one by one: doctor must name each; search debug bundles for secrets
@@ -268,9 +291,10 @@ backup-kafka: build ## back up a real Kafka and restore it into Cordwood (needs 
 	$(LOOP) -run TestBackupOfKafka -kafka "$(CURDIR)/$(KAFKA)"
 
 .PHONY: mirror-kafka
+mirror-kafka: AT_ONCE = 4
 mirror-kafka: build ## mirror a real Kafka that loses, deletes and compacts records (needs Java and Maven)
 	$(KAFKA) install
-	$(LOOP) -run 'TestMirrorSource|TestMirrorCrossesHugeGaps' -parallel 4 -kafka "$(CURDIR)/$(KAFKA)"
+	$(LOOP) -run 'TestMirrorSource|TestMirrorCrossesHugeGaps' -kafka "$(CURDIR)/$(KAFKA)"
 
 .PHONY: migrate
 migrate: build ## mirror a real Kafka under load and faults, promote, and move its clients and a Streams application (needs Java and Maven)
@@ -293,8 +317,8 @@ sim-long: ## simulate for an hour
 	go test ./integration/sim -run TestRandomSchedules -count 1 -v -timeout 90m -for 1h
 
 .PHONY: sim-mutants
-sim-mutants: ## drop each safety check in turn; the simulation must notice (BUDGET=10m at most for each, MUTANTS=a,b)
-	go test ./integration/sim -run TestFindsEveryMutant -count 1 -v -timeout 5h -budget $(BUDGET) -mutants "$(MUTANTS)"
+sim-mutants: ## drop each safety check in turn; the simulation must notice (BUDGET=10m at most for each; MUTANTS=a,b or SAMPLE=n FROM=seed)
+	go test ./integration/sim -run TestFindsEveryMutant -count 1 -v -timeout 5h -budget $(BUDGET) -mutants "$(MUTANTS)" -sample $(SAMPLE) -from $(FROM)
 
 .PHONY: torture-long
 torture-long: build ## torture for an hour and write torture.html
@@ -316,7 +340,7 @@ torture-compose: image ## torture the containers of docker-compose.yml, then che
 
 .PHONY: torture-librdkafka
 torture-librdkafka: ## torture with franz-go and librdkafka clients (needs a C compiler)
-	CGO_ENABLED=1 go build -tags "hashicorpmetrics librdkafka" -trimpath -buildvcs=false -ldflags "$(LDFLAGS)" -o .cache/cordwood-librdkafka ./cmd/cordwood
+	CGO_ENABLED=1 go build -tags "hashicorpmetrics librdkafka" -buildvcs=false -ldflags "$(LDFLAGS)" -o .cache/cordwood-librdkafka ./cmd/cordwood
 	.cache/cordwood-librdkafka torture --client both --faults kill --duration 60s $(TORTURE)
 
 .PHONY: torture-kafka
@@ -325,15 +349,15 @@ torture-kafka: build ## torture a real Kafka, then Cordwood: two reports to comp
 
 .PHONY: torture-zombie
 torture-zombie: build ## cut off a leader: consumers must keep their position
-	go test -tags "hashicorpmetrics integration" ./integration/torture -run TestCutOffLeader -count 1 -v -timeout 5m -binary "$(CURDIR)/bin/cordwood"
+	$(TAGGED) ./integration/torture $(E2E) -run TestCutOffLeader
 
 .PHONY: torture-allowed
 torture-allowed: build ## lose records written with acks=1: allowed; with acks=all: a failure
-	go test -tags "hashicorpmetrics integration" ./integration/torture -run TestAcksOneMayLose -count 1 -v -timeout 20m -binary "$(CURDIR)/bin/cordwood"
+	$(TAGGED) ./integration/torture $(E2E) -run TestAcksOneMayLose
 
 .PHONY: torture-mutants
 torture-mutants: ## plant faults in the broker; torture must find each one (MUTANTS=a,b)
-	go test -tags "hashicorpmetrics integration" ./integration/torture -run TestEveryPlantedFault -count 1 -v -timeout 90m -planted "$(MUTANTS)"
+	$(TAGGED) ./integration/torture $(E2E) -run TestEveryPlantedFault -planted "$(MUTANTS)"
 
 ##@ Measure
 
@@ -374,7 +398,7 @@ bench-mirror: build ## copy a topic from Kafka with mirror run and with MirrorMa
 .PHONY: slow-follower
 slow-follower: ROUNDS = 5
 slow-follower: build ## measure what a paused follower costs under each commit rule, on an idle machine
-	$(LOOP) -run TestPausedFollower -rounds $(ROUNDS) -seed $(SEED)
+	$(LOOP) -run TestPausedFollower
 
 .PHONY: readme
 readme: image ## renew the README's picture, and the output in the README and the guides

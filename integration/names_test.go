@@ -11,40 +11,9 @@ import (
 )
 
 var (
-	testName     = regexp.MustCompile(`\bTest[A-Z]\w*`)
-	testFunc     = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
-	makeVariable = regexp.MustCompile(`(?m)^([A-Z]+) *\??= *(.*)$`)
-	goTest       = regexp.MustCompile(`go test .*\./(integration/\w+)`)
+	testName = regexp.MustCompile(`\bTest[A-Z]\w*`)
+	testFunc = regexp.MustCompile(`(?m)^func (Test\w+)\(`)
 )
-
-// go test succeeds even if -run matches no test. Without this test, a renamed test would silently drop out of its make target.
-func TestMakeTargetsRunTestsThatExist(t *testing.T) {
-	tests, _ := sources(t)
-	b, err := os.ReadFile("../Makefile")
-	if err != nil {
-		t.Fatal(err)
-	}
-	text := string(b)
-	for _, v := range makeVariable.FindAllStringSubmatch(text, -1) {
-		text = strings.ReplaceAll(text, "$("+v[1]+")", v[2])
-	}
-	checked := 0
-	for line := range strings.Lines(text) {
-		run := goTest.FindStringSubmatch(line)
-		if run == nil {
-			continue
-		}
-		for _, name := range testName.FindAllString(line, -1) {
-			checked++
-			if !slices.ContainsFunc(tests[run[1]], func(f string) bool { return strings.HasPrefix(f, name) }) {
-				t.Errorf("Makefile: %s has no test %s", run[1], name)
-			}
-		}
-	}
-	if checked < 10 {
-		t.Fatalf("found only %d names of tests in the Makefile", checked)
-	}
-}
 
 func TestDocsNameTestsThatExist(t *testing.T) {
 	tests, pages := sources(t)

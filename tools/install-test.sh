@@ -16,7 +16,7 @@ check() ( # directory of the binary
 (cd dist && sha256sum --check --quiet SHA256SUMS)
 mkdir "$tmp/tarball"
 tar -xzf dist/cordwood-*-"$(go env GOOS)-$(go env GOARCH)".tar.gz -C "$tmp/tarball" --strip-components 1
-go test -count 1 ./integration -run TestLinksResolve -links-root "$tmp/tarball"
+go test -vet=off -count 1 ./integration -run TestLinksResolve -links-root "$tmp/tarball"
 check "$tmp/tarball"
 
 git -c advice.detachedHead=false clone -q --depth 1 "file://$PWD" "$tmp/clone"

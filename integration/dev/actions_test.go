@@ -15,10 +15,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/integration/internal/e2e"
 )
 
 func TestDevRequestActions(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	d := startInstance(t, "--topic", "two:2")
 
 	t.Run("an error hits one partition and is not applied", func(t *testing.T) {
@@ -124,7 +126,7 @@ func (d *instance) joinGroup(t *testing.T, topic string, opts ...kgo.Opt) *membe
 }
 
 func TestDevGroupActions(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	d := startInstance(t, "--topic", "next:4")
 	for group, opts := range map[string][]kgo.Opt{"classic": nil, "next": {kgo.ServerSideBalancer()}} {
 		t.Run(group, func(t *testing.T) {
@@ -160,7 +162,7 @@ func TestDevGroupActions(t *testing.T) {
 }
 
 func TestDevFencesProducers(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	d := startInstance(t)
 	for i, fault := range []string{"fence-producer", "fence-producer --api EndTxn", "error --api EndTxn --error PRODUCER_FENCED"} {
 		name := fmt.Sprint("txn", i)
@@ -178,7 +180,7 @@ func TestDevFencesProducers(t *testing.T) {
 
 // A client must find another leader or coordinator, and continue without losing a record or an offset.
 func TestDevNodeActions(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	for _, verb := range []string{verbKill, verbPause, verbIsolate} {
 		for _, role := range []string{"leader", "coordinator"} {
 			t.Run(verb+"-"+role, func(t *testing.T) {
@@ -215,7 +217,7 @@ func TestDevNodeActions(t *testing.T) {
 }
 
 func TestDevHealsAKilledNodeAfterTheDuration(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	d := startInstance(t)
 	c := d.client(t, "t", kgo.ConsumeTopics("t"))
 	f := d.fault(t, "add kill-leader --topic t --api Produce --nth 2 --duration 200ms")

@@ -25,6 +25,7 @@ import (
 )
 
 func TestDevRunsTwentyInstancesAtOnce(t *testing.T) {
+	e2e.Exclusive(t, "it starts twenty clusters, which would starve the others")
 	tmp := t.TempDir()
 	var all []*instance
 	for range 20 {
@@ -52,7 +53,7 @@ func TestDevRunsTwentyInstancesAtOnce(t *testing.T) {
 }
 
 func TestDevRunsACommand(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	script := `echo hello | "$0" produce t -q >/dev/null && "$0" consume t --count 1 -q && "$0" fault list -o name &&
 		test "$KAFKA_BOOTSTRAP_SERVERS" = "$CORDWOOD_BROKERS" && exit 42`
 	d := startInstance(t, "--topic", "t", "--", "sh", "-c", script, e2e.Binary(t))
@@ -69,7 +70,7 @@ func TestDevRunsACommand(t *testing.T) {
 
 // The command has a child of its own, and the only node is paused, so that it cannot notice the end of its parent.
 func TestDevLeavesNothingAfterASignal(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	for signal, code := range map[syscall.Signal]int{syscall.SIGKILL: -1, syscall.SIGTERM: 7} {
 		tmp := t.TempDir()
 		script := `trap "exit 7" TERM; sh -c 'trap "" TERM; echo started; while :; do sleep 1; done' "$0" & wait`
@@ -84,7 +85,7 @@ func TestDevLeavesNothingAfterASignal(t *testing.T) {
 
 // The command sends SIGHUP to dev and to itself.
 func TestDevIgnoresAHangupUnderNohup(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	cmd := exec.CommandContext(limited(t), "nohup", e2e.Binary(t), "dev", "--", "sh", "-c", `kill -HUP $PPID $$ && "$0" fault list`,
 		e2e.Binary(t))
 	cmd.Env = append(os.Environ(), "TMPDIR="+t.TempDir())
@@ -93,7 +94,7 @@ func TestDevIgnoresAHangupUnderNohup(t *testing.T) {
 }
 
 func TestDevKeepsADirectory(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	for _, nodes := range []string{"1", "3"} {
 		t.Run(nodes, func(t *testing.T) {
 			t.Parallel()
@@ -124,7 +125,7 @@ func TestDevKeepsADirectory(t *testing.T) {
 }
 
 func TestDevInAContainer(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	d := startInstance(t, "--bind", "0.0.0.0")
 	require.NotEmpty(t, d.Token)
 	advertise := func(token string) int {
@@ -151,7 +152,7 @@ func TestDevInAContainer(t *testing.T) {
 
 // A correct client must get every record exactly once and in order, through faults of both kinds.
 func TestDevChaosIsRecoverable(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	d := startInstance(t, "--nodes", "3", "--chaos", "--seed", "2", "--topic", "t")
 	c := d.client(t, "t", kgo.ConsumeTopics("t"), kgo.AlwaysRetryEOF())
 	var want []string

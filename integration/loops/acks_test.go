@@ -22,6 +22,7 @@ import (
 // TestCommitRuleIsTheSameWhicheverToolSetsIt creates one topic with the quorum rule and alters another one to it as Kafka's
 // tools do. Settings, partitions and the sentence of topic describe must be the same.
 func TestCommitRuleIsTheSameWhicheverToolSetsIt(t *testing.T) {
+	e2e.Parallel(t)
 	c := e2e.Start(t, 3, harness.Options{})
 	c.CLI("topic", "create", "o", "-p", "3", "-r", "3", "--acks", "quorum").RequireExit(0)
 	c.AwaitTopic("o")
@@ -76,6 +77,7 @@ func TestCommitRuleIsTheSameWhicheverToolSetsIt(t *testing.T) {
 // TestMinAcksRaisesWeakerAcks pauses both followers of a topic with min.acks=all. A producer with acks=1 must wait
 // until one follower is back, and its batches must be counted as raised.
 func TestMinAcksRaisesWeakerAcks(t *testing.T) {
+	e2e.Parallel(t)
 	c := e2e.Start(t, 3, harness.Options{})
 	c.CLI("topic", "create", "o", "-p", "1", "-r", "3", "--acks", "quorum").RequireExit(0)
 	c.AwaitTopic("o")

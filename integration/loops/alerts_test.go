@@ -62,6 +62,7 @@ var alertScenarios = []struct {
 
 // TestAlertsAndDashboards runs the shipped alert rules and dashboard queries in Prometheus.
 func TestAlertsAndDashboards(t *testing.T) {
+	e2e.OptIn(t, "monitoring-test")
 	alerts, fired, ran := monitoring.Alerts(t, "../.."), map[string]string{}, 0
 	for _, scenario := range alertScenarios {
 		t.Run(scenario.name, func(t *testing.T) {

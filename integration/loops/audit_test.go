@@ -21,6 +21,7 @@ import (
 // TestAuditHasEveryChangeOnce creates topics through every node while the leader of the audit is killed, and while another node stops in
 // order right after its last change. Each change must be recorded once, by the node that received the request.
 func TestAuditHasEveryChangeOnce(t *testing.T) {
+	e2e.Parallel(t)
 	c := e2e.Start(t, 3, harness.Options{Settings: "audit: { enabled: true }"})
 	want := map[string]int{}
 	through := func(n *harness.Node) {

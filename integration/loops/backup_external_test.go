@@ -52,6 +52,7 @@ func startMinIO(t *testing.T) string {
 }
 
 func TestBackupToMinIOSurvivesTheCluster(t *testing.T) {
+	e2e.OptIn(t, "backup-s3")
 	endpoint := startMinIO(t)
 	location := func(bucket, secret string) string {
 		file := e2e.SecretFile(t, "[default]\naws_access_key_id = cordwood\naws_secret_access_key = "+secret+"\n")
@@ -100,6 +101,7 @@ func TestBackupToMinIOSurvivesTheCluster(t *testing.T) {
 }
 
 func TestBackupOfKafkaRestoresIntoCordwood(t *testing.T) {
+	e2e.OptIn(t, "backup-kafka")
 	kafka, dir := startKafka(t, ""), t.TempDir()
 	want := backUpTwice(t, e2e.At(t, kafka.Seeds()...), dir)
 	target := e2e.Start(t, 3, harness.Options{}).Endpoint

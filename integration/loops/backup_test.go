@@ -108,7 +108,7 @@ func backUpTwice(t *testing.T, e *e2e.Endpoint, dir string) string {
 }
 
 func TestRestoreKeepsOffsetsGroupsAndAccess(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	opt := e2e.WithSASL(t)
 	opt.Settings = fastCompaction + opt.Settings
 	source, target, dir := e2e.Start(t, 1, opt).Endpoint, e2e.Start(t, 3, e2e.WithSASL(t)).Endpoint, t.TempDir()
@@ -143,7 +143,7 @@ func TestRestoreKeepsOffsetsGroupsAndAccess(t *testing.T) {
 }
 
 func TestInterruptedRestoreResumes(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	c, dir := e2e.Start(t, 3, harness.Options{}), t.TempDir()
 	all := e2e.At(t, c.Bootstrap()...) // also the node that is killed
 	c.CreateTopic("big", 3)
@@ -191,7 +191,7 @@ func TestInterruptedRestoreResumes(t *testing.T) {
 }
 
 func TestRestoreRefusesExpiredRecordsAndUnenforcedACLs(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	c, dir := e2e.Start(t, 1, harness.Options{}).Endpoint, t.TempDir()
 	require.Contains(t, c.CLIf("backup restore %s", backupSample).RequireExit(7).Output(), "does not enforce")
 	c.CLIf("topic describe plain").RequireExit(4)
@@ -216,7 +216,7 @@ func TestRestoreRefusesExpiredRecordsAndUnenforcedACLs(t *testing.T) {
 
 // Backup tools that decode records or infer offsets have got these wrong.
 func TestRestoreKeepsUnusualRecordsAndPartitions(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	source, target, dir := e2e.Start(t, 3, harness.Options{}), e2e.Start(t, 1, harness.Options{}).Endpoint, t.TempDir()
 	source.CreateTopic("odd", 3, "retention.ms=-1", "max.message.bytes=20000000", "min.insync.replicas=2")
 	source.CreateTopic("stamped", 3, "message.timestamp.type=LogAppendTime")
@@ -259,7 +259,7 @@ func TestRestoreKeepsUnusualRecordsAndPartitions(t *testing.T) {
 }
 
 func TestRestoreAbortsATransactionThatTheBackupCutOff(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	c, dir := e2e.Start(t, 1, harness.Options{}), t.TempDir()
 	c.CreateTopic("txn", 1)
 	begin := func(name string) *kgo.Client {
@@ -291,6 +291,7 @@ func TestRestoreAbortsATransactionThatTheBackupCutOff(t *testing.T) {
 
 // With -update, this writes the sample of the current format if there is none. A sample never changes.
 func TestReleasedDataOfBackups(t *testing.T) {
+	e2e.OptIn(t, "compat")
 	if _, err := os.Stat(backupSample); os.IsNotExist(err) && *update {
 		opt := e2e.WithSASL(t)
 		opt.Settings = fastCompaction + opt.Settings

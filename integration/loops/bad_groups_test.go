@@ -29,6 +29,7 @@ const closed int16 = math.MaxInt16
 // TestBadRequestsLeaveGroupsAlone sends to one node what only a broken or hostile client sends. Each request must get Kafka's error, and
 // every group must stay as it was.
 func TestBadRequestsLeaveGroupsAlone(t *testing.T) {
+	e2e.Parallel(t)
 	c := e2e.Start(t, 1, harness.Options{
 		Settings: "groups: { initial_rebalance_delay: 50ms }\nlimits: { request_max_bytes: 2MiB, inflight_bytes: 8MiB }",
 	})
@@ -245,6 +246,7 @@ func largeMembers(t *testing.T, n *harness.Node) {
 
 // TestCompactedTopicNeedsKeys sends a batch in which some records have no key. All of it is refused, and those records are named.
 func TestCompactedTopicNeedsKeys(t *testing.T) {
+	e2e.Parallel(t)
 	c := e2e.Start(t, 1, harness.Options{})
 	c.CreateTopic("newest", 1, "cleanup.policy=compact")
 	produce := func(records ...record.NewRecord) kmsg.ProduceResponseTopicPartition {

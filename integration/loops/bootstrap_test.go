@@ -21,6 +21,7 @@ import (
 // TestOneClusterFormsInAnyOrder starts five nodes in random order and wipes one of them. Then it stops all, wipes two, and
 // starts these two first. There must be one cluster with one id, created once, and no topic may be lost.
 func TestOneClusterFormsInAnyOrder(t *testing.T) {
+	e2e.Parallel(t)
 	rng := e2e.Random(t)
 	table := resultTable(t, "round", "voters", "order", "founded by", "ready in", "wiped", "non-voter first", "votes again in", "wiped first",
 		"all in sync in", "cluster ids", "verdict")

@@ -111,7 +111,7 @@ func (p *clockProbe) awaitBlame(kind string, nodes ...int32) {
 }
 
 func TestWrongClockFromBootDeletesNothing(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	p := newClockProbe(t, 3)
 	n3 := p.Node(3)
 	for _, offset := range []time.Duration{wrongClockBy, -wrongClockBy} {
@@ -131,7 +131,7 @@ func TestWrongClockFromBootDeletesNothing(t *testing.T) {
 }
 
 func TestControllerWhoseClockJumpsGivesUpLeadership(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	p := newClockProbe(t, 3)
 	controller := p.Info().Controller
 	require.NoError(t, p.Node(controller).SetClock(-wrongClockBy))
@@ -142,7 +142,7 @@ func TestControllerWhoseClockJumpsGivesUpLeadership(t *testing.T) {
 }
 
 func TestOnlyVoterWaitsAfterAStartFarAhead(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	p := newClockProbe(t, 1)
 	n := p.Node(1)
 	for range 2 { // a restart does not end the wait

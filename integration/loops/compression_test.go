@@ -20,6 +20,7 @@ import (
 // TestKilledLeaderLosesNoRecompressedBatch kills leaders of a topic that stores zstd, under an idempotent writer that sends
 // uncompressed batches. Retries must be found although they are stored in another form, and replicas must hold the same bytes.
 func TestKilledLeaderLosesNoRecompressedBatch(t *testing.T) {
+	e2e.Parallel(t)
 	c := e2e.Start(t, 3, harness.Options{})
 	c.CreateTopic("loop", 1, "compression.type=zstd", "segment.jitter.ms=1000")
 	w := c.StartWriterWith(workload.WriterOptions{Topic: "loop", Tag: "zstd", Rate: 1000, Size: 500})

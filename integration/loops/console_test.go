@@ -45,6 +45,7 @@ func (v consoleClient) request(t *testing.T, address, method, path string, body,
 // TestConsoleEnforcesTheUsersACLs: the console acts as the requesting principal, so that principal's ACLs apply. What was read
 // stands in the audit.
 func TestConsoleEnforcesTheUsersACLs(t *testing.T) {
+	e2e.Parallel(t)
 	opt := e2e.WithSASL(t)
 	opt.Settings = `access: { mode: enforce, super_users: ["User:ANONYMOUS"] }
 audit: { enabled: true }`

@@ -33,6 +33,7 @@ var controllerLosses = []struct {
 // again. The clients repeat nothing. So each request must succeed, and none may find that it was done before. Metadata never names the
 // controller -1.
 func TestAdminRequestsOutliveControllers(t *testing.T) {
+	e2e.Parallel(t)
 	table := resultTable(t, "round", "controller", "was", "requests", "longest", "Metadata answers")
 	c := e2e.Start(t, 3, harness.Options{ClusterSettings: []string{shortSession}})
 	for round := range e2e.Rounds(1) {

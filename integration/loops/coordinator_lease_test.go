@@ -22,6 +22,7 @@ import (
 
 // TestCoordinatorLease checks both sides of the lease: lagging metadata causes no error, and a deposed coordinator serves no stale offset.
 func TestCoordinatorLease(t *testing.T) {
+	e2e.Parallel(t)
 	// Frequent heartbeats often overtake the metadata that they announce.
 	c := e2e.Start(t, 3, harness.Options{Production: true, ClusterSettings: []string{"heartbeat_interval: 100ms"}})
 	c.CreateTopic("loop", 1)

@@ -18,6 +18,7 @@ import (
 // TestTransferredCoordinatorServesNoStaleOffset moves a group away from a node that receives no metadata. The session timeout outlasts the
 // test, so that node is never fenced and its lease never expires.
 func TestTransferredCoordinatorServesNoStaleOffset(t *testing.T) {
+	e2e.Parallel(t)
 	if !harness.HasEdges() {
 		t.Skip("needs proxies between the nodes")
 	}

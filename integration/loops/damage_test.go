@@ -48,6 +48,7 @@ var damages = []damage{
 // TestDamagedReplicaIsRepairedFromItsLeader truncates segments and damages index files of stopped nodes. The node must start,
 // serve, and copy its leader's bytes again. No acknowledged record may be lost.
 func TestDamagedReplicaIsRepairedFromItsLeader(t *testing.T) {
+	e2e.Parallel(t)
 	rng := e2e.Random(t)
 	table := resultTable(t, "round", "damage", "role", "ended by", "files", "whole again in", "bytes", "acknowledged", "lost", "verdict")
 	const partitions = 3

@@ -41,7 +41,7 @@ func bundleOf(t *testing.T, args ...string) (files map[string]string, code int) 
 }
 
 func TestBundleOfAHealthyDefaultClusterIsComplete(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	c := e2e.Start(t, 3, harness.Options{})
 	n := c.Node(1)
 	requireComplete := func() map[string]string {
@@ -59,6 +59,7 @@ func TestBundleOfAHealthyDefaultClusterIsComplete(t *testing.T) {
 
 // TestBundleHoldsNoSecretsOrRecords passes every kind of secret through nodes that log at level DEBUG, and searches the bundle for them.
 func TestBundleHoldsNoSecretsOrRecords(t *testing.T) {
+	e2e.Parallel(t)
 	provider := httptest.NewServer(http.NotFoundHandler()) // its failures are logged
 	defer provider.Close()
 	url := strings.Replace(provider.URL, "://", "://user:PLANTED-url-password@", 1)

@@ -22,6 +22,7 @@ import (
 // TestKilledDemoLeavesNothingBehind kills a demo with SIGKILL while its nodes run. The next demo must remove the directories
 // of both.
 func TestKilledDemoLeavesNothingBehind(t *testing.T) {
+	e2e.Exclusive(t, "the demo prefers fixed ports")
 	tmp := t.TempDir()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -56,6 +57,7 @@ func TestKilledDemoLeavesNothingBehind(t *testing.T) {
 // TestDemoStaysForOtherPrograms starts a demo without a terminal. A program may write to a topic that does not exist yet, and reads it as a
 // group at once. After SIGTERM nothing of the demo is left.
 func TestDemoStaysForOtherPrograms(t *testing.T) {
+	e2e.Exclusive(t, "the demo prefers fixed ports")
 	tmp := t.TempDir()
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -94,6 +96,7 @@ func TestDemoStaysForOtherPrograms(t *testing.T) {
 
 // TestCommandEndsWithItsParent plays the parent, which holds the other end of the pipe.
 func TestCommandEndsWithItsParent(t *testing.T) {
+	e2e.Parallel(t)
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
 	child, leash, err := os.Pipe()

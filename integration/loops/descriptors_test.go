@@ -25,6 +25,7 @@ var (
 // TestMorePartitionsThanFileDescriptors gives each node fewer file descriptors than it has partitions. Every partition must take
 // records, a killed node must come back, and no connection may be refused.
 func TestMorePartitionsThanFileDescriptors(t *testing.T) {
+	e2e.OptIn(t, "descriptors")
 	table := resultTable(t, "partitions", "descriptors", "created in", "written in", "ready again in", "written again in", "used")
 	limit := []string{"prlimit", fmt.Sprintf("--nofile=%d:%d", *fewDescriptors, *fewDescriptors)}
 	// The journal of dev_mode looks at every file at each rename, which takes most of the time with so many.

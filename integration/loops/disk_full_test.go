@@ -19,6 +19,7 @@ import (
 // TestSlowDiskMovesLeadership makes every write of records on one node take longer than half a second. Another node must lead soon, and
 // the producer must be as fast as before.
 func TestSlowDiskMovesLeadership(t *testing.T) {
+	e2e.Parallel(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 	c := e2e.Start(t, 3, harness.Options{})
@@ -44,6 +45,7 @@ func TestSlowDiskMovesLeadership(t *testing.T) {
 // Within seconds another node must lead, and the same producers continue without an error. Once there is room again, the node
 // must catch up and lead as before.
 func TestFullDiskMovesLeadership(t *testing.T) {
+	e2e.Parallel(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 	c := e2e.Start(t, 3, harness.Options{ClusterSettings: []string{shortSession}})

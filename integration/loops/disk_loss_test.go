@@ -26,6 +26,7 @@ const watchedFor = 3 * time.Second
 // records. Of three nodes the first is paused while the other two acknowledge. Then one of these loses power and the other is
 // paused, and the first resumes. Under neither rule may the two elect a leader until the node with all records is back.
 func TestNodeThatLostRecordsElectsNobody(t *testing.T) {
+	e2e.Parallel(t)
 	rng := e2e.Random(t)
 	table := resultTable(t, "round", "topic", "paused first", "lost power", "has all", "unsynced bytes", "untrusted", "no leader for",
 		"led again in", "certified in", "acknowledged", "lost", "verdict")

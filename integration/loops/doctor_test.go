@@ -142,6 +142,7 @@ func (c *clinic) issue(t *testing.T, name string, till time.Time, hosts ...strin
 
 // TestDoctorNamesPlantedFaults plants one fault at a time. Doctor must report it and nothing else, and nothing once it is removed.
 func TestDoctorNamesPlantedFaults(t *testing.T) {
+	e2e.Parallel(t)
 	c := newClinic(t, nil)
 	n1, n3, admin := c.Node(1), c.Node(3), c.as("admin")
 	healthy := func(t *testing.T) {
@@ -312,6 +313,7 @@ func TestDoctorNamesPlantedFaults(t *testing.T) {
 
 // TestDoctorFollowsAnUpgrade checks a cluster of 02c3329 as far as it reports, and each stage of its upgrade.
 func TestDoctorFollowsAnUpgrade(t *testing.T) {
+	e2e.OptIn(t, "doctor")
 	c := e2e.Start(t, 3, harness.Options{Production: true, Binary: releases[1].build(t)})
 	c.CreateTopic("orders", 3)
 	args := []string{"-b", strings.Join(c.Bootstrap(), ",")}

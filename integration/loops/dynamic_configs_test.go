@@ -25,6 +25,7 @@ import (
 // TestDynamicConfigsTakeEffectAndSurviveRestarts runs nodes whose static retention would delete every record at once, so that any moment
 // without the dynamic default shows as a loss.
 func TestDynamicConfigsTakeEffectAndSurviveRestarts(t *testing.T) {
+	e2e.Parallel(t)
 	c := e2e.Start(t, 3, harness.Options{Settings: "storage: { retention_ms: 1ms, retention_check_interval: 100ms }"})
 	config := func(args string) string {
 		return c.CLI(strings.Fields("cluster config --timeout 1m " + args)...).RequireExit(0).Stdout
@@ -68,6 +69,7 @@ func TestDynamicConfigsTakeEffectAndSurviveRestarts(t *testing.T) {
 }
 
 func TestClusterWideUncleanElectionEndsAnOutage(t *testing.T) {
+	e2e.Parallel(t)
 	c := e2e.Start(t, 3, harness.Options{})
 	c.CreateTopicOn("pair", [][]int32{{1, 2}})
 	c.AwaitInSync("pair")

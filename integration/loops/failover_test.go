@@ -31,6 +31,7 @@ var failoverKinds = []string{"leader", "follower", "controller", "leader and con
 // higher epoch for every partition that the killed node led, and the killed node is in no ISR. Meanwhile a writer with acks=all
 // writes to one partition, which the killed node led if it led any.
 func TestKilledLeaderIsReplacedInTime(t *testing.T) {
+	e2e.Exclusive(t, "it asserts failoverTimeout")
 	rng := e2e.Random(t)
 	table := resultTable(t, "round", "killed", "node", "partitions led", "replaced in", "no acknowledgement for")
 	took, gaps := map[string][]time.Duration{}, map[string][]time.Duration{}

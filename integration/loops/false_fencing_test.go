@@ -27,6 +27,7 @@ const reelectionTimeout = 2 * time.Second // after it is back
 // pauses the leader until it is fenced. Only the leader is known to have every record. It must lead again as soon as it is
 // back, without a loss and without a loss event.
 func TestLeaderFencedByMistakeLeadsAgain(t *testing.T) {
+	e2e.Exclusive(t, "it asserts reelectionTimeout")
 	rng := e2e.Random(t)
 	table := resultTable(t, "round", "leader", "fences", "unsynced bytes", "stood still for", "leads again in", "epochs",
 		"acknowledged", "lost", "verdict")
@@ -116,6 +117,7 @@ func (s *falseFencingRound) run(t *testing.T, ctx context.Context, mode vfs.Cras
 // file, committing the registration, and what follows. No such start may have lost anything, so every partition must keep a
 // replica that is trusted to have every record.
 func TestKillsDuringRegistrationKeepTrust(t *testing.T) {
+	e2e.Parallel(t)
 	rng := e2e.Random(t)
 	table := resultTable(t, "round", "topics", "kills", "before it registered", "after", "led again in", "acknowledged", "lost", "verdict")
 	const kills = 6 // per round

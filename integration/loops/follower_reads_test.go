@@ -50,6 +50,7 @@ func followerBytes(t *testing.T, n *harness.Node) float64 {
 // TestConsumersReadFromTheirRack: a consumer moves to the follower in its rack, back to the leader while that follower is cut off or
 // stopped, and to the follower again. It gets every record once and in order.
 func TestConsumersReadFromTheirRack(t *testing.T) {
+	e2e.Parallel(t)
 	c := e2e.Start(t, 3, harness.Options{Rack: rackOf, Settings: "replication: { replica_selector: rack }", Edges: &harness.EdgeOptions{}})
 	followers := slices.Clone(c.Nodes)
 	for _, rule := range bothRules {

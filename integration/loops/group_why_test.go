@@ -114,6 +114,7 @@ func why(t *testing.T, c *e2e.Cluster, name string) (w client.Why) {
 // TestGroupWhyNamesTheCause makes a group stand still or rebalance in each way that operators meet, and asks why. Clients speak the classic
 // protocol with each kind of rebalance, and the new one.
 func TestGroupWhyNamesTheCause(t *testing.T) {
+	e2e.Parallel(t)
 	c := e2e.Start(t, 3, harness.Options{
 		Settings: "groups: { initial_rebalance_delay: 100ms, session_timeout_min: 1s, consumer_session_timeout: 4s }",
 	})

@@ -52,6 +52,7 @@ func measuredLag(t *testing.T, c *e2e.Cluster, group string) (records float64, r
 // TestGroupHasNoLagBehindMarkers lets leaders write markers behind a group that has read everything: markers take offsets, but nobody
 // reads them. Then it kills a node. Only the group's coordinator reports its lag, whoever leads the partitions.
 func TestGroupHasNoLagBehindMarkers(t *testing.T) {
+	e2e.Parallel(t)
 	c := e2e.Start(t, 3, harness.Options{})
 	c.CreateTopic("orders", 6, "commit.rule=isr")
 	c.CLI("produce", "orders", "--count", "600", "--acks", "all", "-k", "{n}").RequireExit(0)

@@ -75,7 +75,7 @@ func (i *rawImporter) alter(epoch int32, kind kmsg.ConfigResourceType, value str
 }
 
 func TestImportRequests(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	c := e2e.Start(t, 1, e2e.WithSASL(t))
 	ctx := t.Context()
 	k := c.ManualClient()
@@ -162,7 +162,7 @@ func TestImportRequests(t *testing.T) {
 
 // An epoch marker would take an offset of the source.
 func TestImportDefersTheDefaultCommitRule(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	c, ctx := e2e.Start(t, 1, harness.Options{}), t.Context()
 	k := c.ManualClient()
 	admin, i := kadm.NewClient(k), &rawImporter{t: t, node: k.SeedBrokers()[0]}

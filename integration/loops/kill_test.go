@@ -17,6 +17,7 @@ import (
 // TestKilledNodesLoseNothingAcknowledged kills the leader, a follower, the controller and then all nodes at once with SIGKILL,
 // each followed by a restart, under a steady idempotent acks=all writer. The rounds alternate between the commit rules.
 func TestKilledNodesLoseNothingAcknowledged(t *testing.T) {
+	e2e.Parallel(t)
 	rng := e2e.Random(t)
 	table := resultTable(t, "round", "rule", "killed", "node", "longest gap", "acknowledged", "lost", "duplicated", "reordered", "verdict")
 	gaps := map[string][]time.Duration{}

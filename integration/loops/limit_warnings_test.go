@@ -44,7 +44,7 @@ func requireLimit(t *testing.T, c *e2e.Cluster, limit, kind string) string {
 }
 
 func TestProducerStateLimitWarnsThenDelaysUntilStatesExpire(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	const limit = "limits.producer_states_max"
 	c := e2e.Start(t, 1, harness.Options{Settings: "limits: { producer_states_max: 5 }"})
 	c.CreateTopic("t", 1)
@@ -85,7 +85,7 @@ func TestProducerStateLimitWarnsThenDelaysUntilStatesExpire(t *testing.T) {
 }
 
 func TestTransactionalIDLimitIsTheDocumentedOneAndWarnsFirst(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	const limit = "transactions.max_ids"
 	c := e2e.Start(t, 1, harness.Options{Settings: "transactions: { max_ids: 5 }\ntopics: { internal_partitions: 1 }"})
 	initialize := func(id int) error {
@@ -103,7 +103,7 @@ func TestTransactionalIDLimitIsTheDocumentedOneAndWarnsFirst(t *testing.T) {
 }
 
 func TestConnectionLimitIsDiagnosedAndLiftedWhileReached(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	const limit = "limits.connections_max"
 	c := e2e.Start(t, 1, harness.Options{Settings: "limits: { connections_max: 100 }"})
 	frame := kmsg.NewRequestFormatter(kmsg.FormatterClientID("app")).AppendRequest(nil, kmsg.NewPtrApiVersionsRequest(), 1)

@@ -34,6 +34,7 @@ const (
 // TestCrowdAtEveryLimitLeavesCapacity opens more hostile connections to a node than it accepts, all from one address. A producer must
 // go on, new clients must be served, and no node may be fenced.
 func TestCrowdAtEveryLimitLeavesCapacity(t *testing.T) {
+	e2e.OptIn(t, "overload")
 	table := resultTable(t, "round", "hostile connections", "sent", "p99 before", "p99", "times", "new clients before", "new clients", "times",
 		"failed", "replaced", "verdict")
 	t.Log(floodPriority)

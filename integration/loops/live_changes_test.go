@@ -31,6 +31,7 @@ const (
 // TestLiveChangesUnderFaultsLoseNothing changes a topic under load: the commit rule, the durability and the place of one
 // replica, each there and back. At each step a node is killed before, during or after the request, and comes back.
 func TestLiveChangesUnderFaultsLoseNothing(t *testing.T) {
+	e2e.Parallel(t)
 	rng := e2e.Random(t)
 	table := resultTable(t, "round", "change", "killed", "what it was", "when", "finished in", "longest gap", "acknowledged", "lost",
 		"duplicated", "reordered", "verdict")

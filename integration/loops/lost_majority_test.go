@@ -23,6 +23,7 @@ import (
 // TestLostMajorityIsExplained kills two of three nodes and reads what the last one and the command line say about it, down to the word:
 // who is missing, what is needed, and nothing else in the log however long it lasts.
 func TestLostMajorityIsExplained(t *testing.T) {
+	e2e.Exclusive(t, "it asserts how soon commands respond")
 	c := e2e.Start(t, 3, harness.Options{})
 	left := c.Nodes[0]
 	c.CreateTopicOn("orders", [][]int32{{1, 2, 3}, {2, 3, 1}, {3, 1, 2}})

@@ -31,6 +31,7 @@ const (
 // TestKilledCoordinatorOfManyOffsets commits very many offsets and kills their coordinator while clients fetch them. Each response must
 // be correct or retriable: an offset that is missing would make a consumer start over.
 func TestKilledCoordinatorOfManyOffsets(t *testing.T) {
+	e2e.Parallel(t)
 	table := resultTable(t, "offsets", "in", "round", "first right answer after", "all clients served after", "told to ask again")
 	for _, x := range []struct {
 		where string

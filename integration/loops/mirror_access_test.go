@@ -46,7 +46,7 @@ func (m *mirrorTest) quotas() map[string]map[string]float64 {
 }
 
 func TestMirrorCopiesACLsAndQuotas(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	m := mirrorBetween(t, startMirrorNodes(t, 1, e2e.WithSASL(t)).Bootstrap()[0], startMirrorNodes(t, 1, e2e.WithSASL(t)))
 	for _, topic := range []string{"pay", "log", "other"} {
 		m.source.CreateUnreplicated(topic, 1)
@@ -116,7 +116,7 @@ func startSecuredNode(t *testing.T, mechanism string) securedNode {
 }
 
 func TestMirrorWithTLSAndLeastACLs(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	source, target := startSecuredNode(t, "SCRAM-SHA-256"), startSecuredNode(t, "SCRAM-SHA-512")
 	m := mirrorBetween(t, source.Bootstrap()[0], target.Cluster)
 	const sourcePassword, targetPassword, wrongPassword = "pw-of-the-source", "pw-of-the-target", "pw-that-is-wrong"

@@ -16,7 +16,7 @@ import (
 
 // A deposed leader knows nothing of later epochs. Its response must not count as divergence, which cannot be resumed.
 func TestMirrorIgnoresDeposedSourceLeader(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	source := startMirrorNodes(t, 1, harness.Options{})
 	m := mirrorOf(t, source.Bootstrap()[0])
 	m.source.CreateUnreplicated("t", 1)
@@ -58,7 +58,7 @@ func TestMirrorIgnoresDeposedSourceLeader(t *testing.T) {
 
 // Kafka 3.6 and 3.7 return nothing if a read from tiered storage takes longer than the fetch may wait.
 func TestMirrorWaitsForTieredStorage(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	m := newMirrorTest(t)
 	m.source.CreateUnreplicated("t", 1)
 	m.source.Send("t", 0, "a")
@@ -77,7 +77,7 @@ func TestMirrorWaitsForTieredStorage(t *testing.T) {
 }
 
 func TestMirrorFirstCopyFollowsRetention(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	m := newMirrorTest(t)
 	m.source.CreateUnreplicated("t", 1)
 	for _, value := range []string{"a", "b", "c", "d"} {
@@ -117,7 +117,7 @@ func TestMirrorFirstCopyFollowsRetention(t *testing.T) {
 
 // All that would surprise after a promotion or a failover shows in their dry runs.
 func TestMirrorDryRunsWarn(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	m := newMirrorTest(t)
 	m.source.CreateUnreplicated("t", 1, "unclean.leader.election.enable=true")
 	m.source.Send("t", 0, "a", "b", "c")

@@ -115,7 +115,7 @@ func (m *mirrorTest) awaitEverything(round int) {
 
 // The fault comes after the target has applied a step, and before the copier gets the response.
 func TestMirrorSurvivesFaultAtEachStep(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	for _, fault := range []string{"ResponseLost", "CopierKilled", "TargetKilled"} {
 		t.Run(fault, func(t *testing.T) {
 			t.Parallel()
@@ -159,7 +159,7 @@ func TestMirrorSurvivesFaultAtEachStep(t *testing.T) {
 
 // A request of the first copier is delayed, and arrives once newer data has replaced it.
 func TestMirrorFencesPausedCopier(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	clusters := newMirrorTest(t)
 	for i, tc := range []struct{ step, then string }{
 		{"import", "run"}, {"commit offsets", "run"}, {"delete records", "run"}, {"import", "failover"}, {"commit offsets", "promote"},
@@ -226,7 +226,7 @@ func firstErrorCode(resp kmsg.Response) int16 {
 
 // Under the quorum rule, each new leader would write an epoch marker at an offset that the source needs.
 func TestMirrorSurvivesTargetFailoverAndDefersQuorum(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	source, target := startMirrorNodes(t, 1, harness.Options{}), startMirrorNodes(t, 3, harness.Options{})
 	m := mirrorBetween(t, source.Bootstrap()[0], target)
 	m.source.CreateUnreplicated("orders", 3, "commit.rule=quorum", "commit.durability=disk")
@@ -261,7 +261,7 @@ func TestMirrorSurvivesTargetFailoverAndDefersQuorum(t *testing.T) {
 
 // A clean election at the source is no divergence. Under the quorum rule it leaves an epoch marker, whose offset stays empty here.
 func TestMirrorSurvivesSourceFailover(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	source := startMirrorNodes(t, 3, harness.Options{})
 	m := mirrorOf(t, source.Bootstrap()[0])
 	m.source, m.sourceFlags = e2e.At(t, source.Bootstrap()...), "--from-brokers "+strings.Join(source.Bootstrap(), ",")
@@ -288,7 +288,7 @@ func TestMirrorSurvivesSourceFailover(t *testing.T) {
 
 // The source is idle, so no failed import tells the copier of the loss.
 func TestMirrorCopiesLostTailAgain(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	m := newMirrorTest(t)
 	m.source.CreateUnreplicated("t", 1)
 	m.source.Send("t", 0, "a")
@@ -306,7 +306,7 @@ func TestMirrorCopiesLostTailAgain(t *testing.T) {
 }
 
 func TestMirrorRefusesAnotherCluster(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	source := startMirrorNodes(t, 1, harness.Options{})
 	m := mirrorOf(t, source.Bootstrap()[0])
 	m.source.CreateUnreplicated("t", 1)
@@ -336,7 +336,7 @@ func TestMirrorRefusesAnotherCluster(t *testing.T) {
 }
 
 func TestMirrorStopsOnlyUnreadablePartitions(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	m := newMirrorTest(t)
 	m.source.CreateUnreplicated("t", 5)
 	c := m.start("")
@@ -376,7 +376,7 @@ func TestMirrorStopsOnlyUnreadablePartitions(t *testing.T) {
 
 // One empty batch cannot span either gap: that below the log start offset, or that between two records.
 func TestMirrorCrossesHugeGaps(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	m := newMirrorTest(t)
 	const gap = math.MaxInt32 + 10
 	source := &rawImporter{t: t, node: m.source.SharedClient().SeedBrokers()[0]}

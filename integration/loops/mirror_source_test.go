@@ -48,7 +48,7 @@ func startSourceNode(t *testing.T) sourceNode {
 // These cases depend on how the source behaves, so make mirror-kafka runs them against Kafka. They share one source, and each has its
 // own topics and groups there.
 func TestMirrorSource(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	source := startSourceNode(t)
 	t.Run("Diverged", func(t *testing.T) { mirrorDiverged(t, mirrorOf(t, source.address), source) }) // alone: it restarts the source
 	for name, run := range map[string]func(*testing.T, *mirrorTest){

@@ -55,7 +55,7 @@ func requireLines(t *testing.T, lines []string, patterns ...string) {
 }
 
 func TestMirrorFollowsTopicsAndConfigs(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	source := startMirrorNodes(t, 1, harness.Options{Settings: "storage: { retention_ms: 30d }"})
 	m := mirrorOf(t, source.Bootstrap()[0])
 	for _, topic := range []string{"app-a", "app-b", "app-tmp", "other"} {
@@ -101,7 +101,7 @@ func TestMirrorFollowsTopicsAndConfigs(t *testing.T) {
 }
 
 func TestMirrorLeavesLocalTopicAlone(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	m := newMirrorTest(t)
 	m.source.CreateUnreplicated("input", 1)
 	m.source.Send("input", 0, "a")
@@ -125,7 +125,7 @@ func TestMirrorLeavesLocalTopicAlone(t *testing.T) {
 }
 
 func TestMirrorCreateChecksFirst(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	m := mirrorOf(t, startMirrorNodes(t, 1, e2e.WithSASL(t)).Bootstrap()[0])
 	m.source.CreateUnreplicated("a", 2, "segment.jitter.ms=5")
 	m.source.CreateUnreplicated("b", 1)
@@ -162,7 +162,7 @@ func TestMirrorCreateChecksFirst(t *testing.T) {
 }
 
 func TestMirrorKeepsCommitOfEarlyConsumer(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	m := newMirrorTest(t)
 	m.source.CreateUnreplicated("t", 1)
 	m.source.Send("t", 0, "a", "b", "c", "d", "e")
@@ -187,7 +187,7 @@ func TestMirrorKeepsCommitOfEarlyConsumer(t *testing.T) {
 }
 
 func TestMirrorAfterPromotion(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	m := newMirrorTest(t)
 	for _, topic := range []string{"first", "second"} {
 		m.source.CreateUnreplicated(topic, 1)
@@ -236,7 +236,7 @@ func TestMirrorAfterPromotion(t *testing.T) {
 
 // The source gets a record or a commit just when promote has found it idle.
 func TestMirrorPromoteChecksAgainAfterFencing(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	m, proxy := newMirrorTest(t).proxied()
 	m.source.CreateUnreplicated("t", 1)
 	m.source.Send("t", 0, "a")
@@ -273,7 +273,7 @@ func TestMirrorPromoteChecksAgainAfterFencing(t *testing.T) {
 }
 
 func TestMirrorFailoverReportsLoss(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	source := startMirrorNodes(t, 1, harness.Options{})
 	m := mirrorOf(t, source.Bootstrap()[0])
 	m.source.CreateUnreplicated("t", 3)
@@ -320,7 +320,7 @@ func TestMirrorFailoverReportsLoss(t *testing.T) {
 }
 
 func TestMirrorLimitsRate(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	m := newMirrorTest(t)
 	m.source.CreateUnreplicated("t", 2)
 	for i := range int32(12) {

@@ -19,6 +19,7 @@ import (
 
 // TestSkewWarningAndTopicMetrics writes to partitions that one node leads, and reads them in responses that end inside a batch.
 func TestSkewWarningAndTopicMetrics(t *testing.T) {
+	e2e.Parallel(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
 	c := e2e.Start(t, 3, harness.Options{})

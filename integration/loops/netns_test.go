@@ -25,6 +25,7 @@ const (
 // TestCutOffLeaderIsReplacedInTime drops every packet from and to a node, with nft in the node's own network namespace. It
 // needs root, ip and nft.
 func TestCutOffLeaderIsReplacedInTime(t *testing.T) {
+	e2e.Exclusive(t, "it asserts goneTimeout")
 	needNamespaces(t)
 	rng := e2e.Random(t)
 	table := resultTable(t, "round", "cut off", "node", "partitions led", "replaced in")

@@ -34,6 +34,7 @@ func reasonsOf(t *testing.T, c *e2e.Cluster) map[string]client.Reason {
 // TestHealthNamesNodeWithFullDisk fills the disk of one node and sets its clock wrong. Health must name that node and nothing else,
 // until both are right again.
 func TestHealthNamesNodeWithFullDisk(t *testing.T) {
+	e2e.Parallel(t)
 	c := e2e.Start(t, 3, harness.Options{})
 	c.CreateTopic("orders", 3)
 	c.AwaitInSync("orders")
@@ -64,6 +65,7 @@ func TestHealthNamesNodeWithFullDisk(t *testing.T) {
 // TestStoppingDrainedNodeFailsNoWrite drains the preferred leader of partitions of each rule. It must lead nothing for longer than the
 // controller waits before it gives leaderships back, stay in sync, and then stop without a single error in a produce response.
 func TestStoppingDrainedNodeFailsNoWrite(t *testing.T) {
+	e2e.Parallel(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
 	defer cancel()
 	c := e2e.Start(t, 3, harness.Options{})

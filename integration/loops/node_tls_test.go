@@ -102,6 +102,7 @@ lines:
 // TestRunningClusterMovesToTLS follows docs/operate/tls.md. Three nodes go from plain text to mutual TLS in rolling restarts, and their
 // clients to a listener with TLS and a login, while producers with acks=all write and consumers read.
 func TestRunningClusterMovesToTLS(t *testing.T) {
+	e2e.Parallel(t)
 	dir := t.TempDir()
 	first, secret := filepath.Join(dir, "first-user"), filepath.Join(dir, "secret")
 	require.NoError(t, os.WriteFile(first, []byte("admin:first-secret\n"), 0o600))

@@ -134,6 +134,7 @@ func (e *oldOffsetError) Error() string { return e.text }
 // TestCommittedOffsetsNeverGoBack kills and freezes nodes that coordinate groups, while all groups commit. A node that was frozen for
 // longer than its session wakes up as the coordinator that it was: it must not return stale offsets.
 func TestCommittedOffsetsNeverGoBack(t *testing.T) {
+	e2e.Parallel(t)
 	const groups = 24
 	rng := e2e.Random(t)
 	c := e2e.Start(t, 3, harness.Options{})

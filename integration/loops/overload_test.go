@@ -36,6 +36,7 @@ const (
 // TestCrowdTakesNothingFromOthers overloads one node in several ways, while a normal producer and a normal consumer go on. No overload
 // may cause an error, fence a node, or slow the normal clients down much.
 func TestCrowdTakesNothingFromOthers(t *testing.T) {
+	e2e.OptIn(t, "overload")
 	rng := e2e.Random(t)
 	table := resultTable(t, "round", "crowd", "node", "sent", "p50 before", "p99 before", "p50", "p99", "times", "longest", "memory",
 		"verdict")

@@ -118,6 +118,7 @@ func samePrint(shown, got []string) bool {
 }
 
 func TestPagesAreComparedWithoutWhatChanges(t *testing.T) {
+	e2e.Parallel(t)
 	got := []string{"NODE  ID abc=", "1     12.5 ms", "last"}
 	require.True(t, samePrint([]string{"NODE ID x", "2  7 ms", "last"}, got))
 	require.True(t, samePrint([]string{"NODE ID x", "…"}, got))
@@ -177,6 +178,7 @@ func (k *interactiveProcess) request(line string) string {
 
 // TestTour follows docs/start/tour.md with a demo in one terminal and a shell in another.
 func TestTour(t *testing.T) {
+	e2e.Exclusive(t, "the demo prefers fixed ports")
 	dir := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "bin"), 0o755))
 	require.NoError(t, os.Symlink(e2e.Binary(t), filepath.Join(dir, "bin", "cordwood")))

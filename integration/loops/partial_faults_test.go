@@ -105,6 +105,7 @@ func selectedPartialCases(t *testing.T) []partialCase {
 // resumeLimit, health must name the node once clients have suffered for diagnosisLimit, no acknowledged record may be lost, and the
 // cluster must become healthy again. It needs root, ip and nft.
 func TestPartialFaults(t *testing.T) {
+	e2e.OptIn(t, "partial-faults")
 	needNamespaces(t)
 	var mu sync.Mutex
 	rows := map[string][][]any{} // by case

@@ -215,6 +215,7 @@ func (e expectation) missedDiagnosis(degraded interval, samples []healthSample) 
 }
 
 func TestOutcomeOfPlantedPartialFault(t *testing.T) {
+	e2e.Parallel(t)
 	at := func(second int) time.Time { return time.Unix(int64(second), 0) }
 	acks := func(from, to int, latency time.Duration) (out []ack) {
 		for second := from; second < to; second++ {

@@ -31,7 +31,7 @@ func moveOf(t *testing.T, c *e2e.Cluster, partition string) (move struct {
 
 // TestPlacementObeysLimits runs a throttled resize, a copy to a node without room, and the retirement of a lost node.
 func TestPlacementObeysLimits(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	c := e2e.Prepare(t, 4, harness.Options{Settings: "storage: { reserve_file: 1MiB }"})
 	tight := c.Node(3)
 	free, _, err := vfs.OS{}.Usage(tight.Dir)

@@ -37,6 +37,7 @@ const sessionDefault = 4 * time.Second
 // again once all nodes are back. An event must then name the records that may be lost, and no other may be. No step may need an
 // operator.
 func TestPowerLossEverywhereKeepsWhatIsOnDisk(t *testing.T) {
+	e2e.Exclusive(t, "it asserts leadAgainTimeout")
 	rng := e2e.Random(t)
 	table := resultTable(t, "round", "came back", "topic", "stopped unsafe", "loss from", "led again in", "acknowledged", "lost", "named lost",
 		"verdict")

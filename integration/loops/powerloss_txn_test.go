@@ -26,6 +26,7 @@ import (
 // TestPowerLossKeepsTransactionsWhole cuts the power of all nodes while producers of both protocol versions commit. Transaction n of a
 // producer writes n to every partition and commits offset n, so afterwards the offset determines the content of every partition.
 func TestPowerLossKeepsTransactionsWhole(t *testing.T) {
+	e2e.Parallel(t)
 	rng := e2e.Random(t)
 	c := e2e.Start(t, 3, harness.Options{})
 	for _, rule := range bothRules {

@@ -29,8 +29,12 @@ import (
 // TestPreviousVersionRunsBesideThisOne upgrades a cluster of each release node by node under load, rolls it back, upgrades it again
 // and raises the metadata level. After every restart a partition is reassigned, so both versions apply each other's commands.
 func TestPreviousVersionRunsBesideThisOne(t *testing.T) {
+	e2e.OptIn(t, "mixed")
 	for _, r := range releases {
-		t.Run(r.commit, func(t *testing.T) { upgradeFrom(t, r) })
+		t.Run(r.commit, func(t *testing.T) {
+			t.Parallel()
+			upgradeFrom(t, r)
+		})
 	}
 }
 

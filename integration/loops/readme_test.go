@@ -20,6 +20,7 @@ import (
 
 // TestFirstProgramOfTheReadmeWorks runs the Go lines of the README, with the address of a node of its own.
 func TestFirstProgramOfTheReadmeWorks(t *testing.T) {
+	e2e.Parallel(t)
 	readme, err := os.ReadFile("../../README.md")
 	require.NoError(t, err)
 	_, code, ok := strings.Cut(string(readme), "```go\n")
@@ -51,6 +52,7 @@ import (
 // TestComposeGuides runs the commands of the README and of the guides that use the compose cluster, in a compose project of its own.
 // Every command must succeed and print what its page shows.
 func TestComposeGuides(t *testing.T) {
+	e2e.OptIn(t, "guides", "readme")
 	bin := filepath.Dir(e2e.Binary(t))
 	compose := cmp.Or(os.Getenv("COMPOSE"), "docker-compose")
 	shell := func(command string) ([]byte, error) {

@@ -26,6 +26,7 @@ const leadAgainTimeout = 5 * time.Second // after the last node has registered
 // TestRebootedHostReportsWhatItLost cuts the power of all nodes at once, under load: unsynced bytes are lost and the boot id
 // changes. The nodes must recover by themselves and report which acknowledged records may be lost. No other may be lost.
 func TestRebootedHostReportsWhatItLost(t *testing.T) {
+	e2e.Exclusive(t, "it asserts leadAgainTimeout")
 	rng := e2e.Random(t)
 	table := resultTable(t, "round", "nodes", "flushed every", "unsynced bytes", "files cut", "undone", "leads again", "loss from",
 		"acknowledged", "lost", "verdict")

@@ -18,6 +18,7 @@ import (
 // TestClusterGoesOnWithItsLastDisk loses the disks of two nodes of three for good. The third has every record, and the blank ones wait for
 // it, until an operator tells it to go on without them. One of the old disks comes back later and must be refused.
 func TestClusterGoesOnWithItsLastDisk(t *testing.T) {
+	e2e.Parallel(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	c := e2e.Start(t, 3, harness.Options{})

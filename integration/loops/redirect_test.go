@@ -31,6 +31,7 @@ const (
 // election of a successor until a producer has its first acknowledgement, and a consumer that record. The clients are franz-go with
 // default settings.
 func TestCutOffLeaderRedirectsClients(t *testing.T) {
+	e2e.Parallel(t)
 	needNamespaces(t)
 	rng := e2e.Random(t)
 	table := resultTable(t, "round", "cut off", "replaced in", "then acknowledged in", "then consumed in")
@@ -76,6 +77,7 @@ func TestCutOffLeaderRedirectsClients(t *testing.T) {
 // TestCutOffLeaderServesCommittedRecords pauses two of three nodes, which the third cannot tell from being cut off. A new consumer must
 // still find it and read.
 func TestCutOffLeaderServesCommittedRecords(t *testing.T) {
+	e2e.Parallel(t)
 	c := e2e.Start(t, 3, harness.Options{})
 	last := c.Nodes[0]
 	c.CreateTopicOn("loop", [][]int32{{1, 2, 3}})

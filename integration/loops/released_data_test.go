@@ -26,8 +26,10 @@ var recordRelease = flag.String("record", "", "let this release write its data d
 // TestReleasedDataOpens starts this build on the data directories that three nodes of each release wrote. Clients must see exactly
 // what that release served: at the old metadata level, and after an upgrade and a restart.
 func TestReleasedDataOpens(t *testing.T) {
+	e2e.OptIn(t, "compat")
 	for _, r := range releases {
 		t.Run(r.commit, func(t *testing.T) {
+			t.Parallel()
 			sample := filepath.Join("../compat/testdata", r.commit)
 			if *recordRelease == r.commit {
 				recordSample(t, r, sample)

@@ -32,6 +32,7 @@ const restoreSuspected = "the data directory is not as this node left it"
 // a node that was away since. These two are a majority without the newest records, topics and leader epochs. They must wait for the
 // third, which has everything.
 func TestRestoredNodeLosesNothing(t *testing.T) {
+	e2e.Parallel(t)
 	rng := e2e.Random(t)
 	table := resultTable(t, "round", "restored from", "waited", "ready in", "acknowledged", "lost", "verdict")
 	for round := range e2e.Rounds(1) {
@@ -161,6 +162,7 @@ func (r *restored) run(t *testing.T, from string) {
 // TestClusterRestoredFromDifferentMoments restores all nodes from copies that were taken one after the other while they ran. No node
 // may believe its own before an operator has adopted them, and then the events must name every record that is gone.
 func TestClusterRestoredFromDifferentMoments(t *testing.T) {
+	e2e.Parallel(t)
 	rng := e2e.Random(t)
 	table := resultTable(t, "round", "topic", "ready in", "loss from", "acknowledged", "lost", "verdict")
 	for round := range e2e.Rounds(1) {
@@ -223,6 +225,7 @@ func TestClusterRestoredFromDifferentMoments(t *testing.T) {
 // TestRestoredClusterGoesOnAfterOrderlyStop moves all data directories to other disks after an orderly stop. That must not count as a
 // restore.
 func TestRestoredClusterGoesOnAfterOrderlyStop(t *testing.T) {
+	e2e.Parallel(t)
 	r := newRestored(t, e2e.Random(t))
 	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
 	defer cancel()
@@ -257,6 +260,7 @@ func TestRestoredClusterGoesOnAfterOrderlyStop(t *testing.T) {
 // TestRestoredNodeThatNobodyNoticedIsReported rolls a node back while the only one that knows better is away. The others go on
 // without the records that it has. When it comes back it must say so, and nothing more may be committed until an operator has decided.
 func TestRestoredNodeThatNobodyNoticedIsReported(t *testing.T) {
+	e2e.Parallel(t)
 	r := newRestored(t, e2e.Random(t))
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
@@ -318,6 +322,7 @@ func (r *restored) rollBackUnnoticed(t *testing.T) {
 
 // TestCopyBesideItsOriginalDoesNotStart starts a copy of a node's data directory while the node runs.
 func TestCopyBesideItsOriginalDoesNotStart(t *testing.T) {
+	e2e.Parallel(t)
 	c := e2e.Start(t, 3, harness.Options{})
 	n := c.Nodes[1]
 	twin := copyData(t, n)

@@ -16,6 +16,7 @@ import (
 
 // TestRollingRestartShowsNoErrorToClients stops each node in turn with SIGTERM under load, and starts it again.
 func TestRollingRestartShowsNoErrorToClients(t *testing.T) {
+	e2e.Parallel(t)
 	table := resultTable(t, "round", "node", "stopped in", "longest gap", "acknowledged", "verdict")
 	var all []time.Duration
 	c := e2e.Start(t, 3, harness.Options{})

@@ -35,6 +35,7 @@ const (
 // random states: paused replicas, records that they lack, records that only the leader has. It asks what happens to the records
 // if some nodes are killed, kills them, and compares every range.
 func TestWhatIfAgreesWithWhatHappens(t *testing.T) {
+	e2e.Parallel(t)
 	rng := e2e.Random(t)
 	table := resultTable(t, "round", "topic", "min in sync", "replicas", "leader", "paused", "killed", "foretold", "happened",
 		"committed again")

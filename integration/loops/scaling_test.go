@@ -151,6 +151,7 @@ func requireEven(t *testing.T, c *e2e.Cluster, table *Table, step string) {
 // TestGrowBalanceAndDecommission grows a cluster under load from three nodes to five, balances it, and decommissions two of the first
 // nodes, killing the controller in each step.
 func TestGrowBalanceAndDecommission(t *testing.T) {
+	e2e.Parallel(t)
 	table := resultTable(t, "after", "bytes", "off the mean", "leaders", "off the mean")
 	c := threeOfFive(t, harness.Options{})
 	writers := map[string]*workload.Writer{}
@@ -207,6 +208,7 @@ func exitCode(t *testing.T, n *harness.Node) int {
 
 // TestDecommissionOfDeadAndLeadingNodes cancels a decommission, then removes the controller and a node that hangs, and reuses its id.
 func TestDecommissionOfDeadAndLeadingNodes(t *testing.T) {
+	e2e.OptIn(t, "scaling")
 	c := e2e.Start(t, 5, harness.Options{})
 	c.CreateTopic("t", 5)
 	fillEvenly(t, c, "t", 10<<20)
@@ -245,6 +247,7 @@ func TestDecommissionOfDeadAndLeadingNodes(t *testing.T) {
 
 // TestLatencyDuringBalance measures an acks=all writer before and during a balance at the default throttle. It needs an idle machine.
 func TestLatencyDuringBalance(t *testing.T) {
+	e2e.OptIn(t, "bench-balance")
 	table := resultTable(t, "rule", "copied", "took", "p50 before", "p50 during", "p99 before", "p99 during", "ratio")
 	for _, rule := range bothRules {
 		c := threeOfFive(t, harness.Options{Production: true})

@@ -28,6 +28,7 @@ const (
 // rule does not wait for the follower; the ISR rule does until the leader has removed it from the ISR. The limit applies to the
 // median of the rounds.
 func TestPausedFollowerDelaysOnlyTheISRRule(t *testing.T) {
+	e2e.OptIn(t, "slow-follower")
 	table := resultTable(t, "round", "topic", "leader", "paused", "healthy p50", "healthy p99", "paused p50", "paused p99", "paused max",
 		"p99 ratio", "shrunk in", "acknowledged", "verdict")
 	c := e2e.Start(t, 3, harness.Options{})

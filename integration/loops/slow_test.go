@@ -25,6 +25,7 @@ const (
 // TestSlowNodeIsNotFenced delays everything between one node and the others by 200 ms, and drops a fifth of its datagrams. The
 // node must stay a member under load. Another node may become the controller.
 func TestSlowNodeIsNotFenced(t *testing.T) {
+	e2e.Exclusive(t, "the delay leaves little of the heartbeat timeout")
 	table := resultTable(t, "slow for", "connections", "bytes late", "datagrams", "dropped", "fences", "controllers", "acknowledged",
 		"verdict")
 

@@ -32,6 +32,7 @@ const smallFilesEach = 4
 // TestDamagedSmallFilesLoseNothing damages or removes one small file of a node after all nodes were killed or stopped. The node must
 // start by itself, name the file, and serve. No acknowledged record may be lost.
 func TestDamagedSmallFilesLoseNothing(t *testing.T) {
+	e2e.Parallel(t)
 	rng := e2e.Random(t)
 	table := resultTable(t, "nodes", "round", "file", "how", "ended by", "ready in", "said to be lost", "acknowledged", "lost", "verdict")
 	for _, nodes := range []int{3, 1} {
@@ -129,6 +130,7 @@ func corruptSmallFile(t *testing.T, rng *rand.Rand, name string) string {
 // TestNodeWithVolumeOfAnotherClusterStops starts a node with the data directory of another cluster. It must stop and say whose data that
 // is, and the others must go on. With its own data it comes back.
 func TestNodeWithVolumeOfAnotherClusterStops(t *testing.T) {
+	e2e.Parallel(t)
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()
 	c := e2e.Start(t, 3, harness.Options{})

@@ -23,6 +23,7 @@ import (
 // TestStartFailureIsOneSentence starts nodes that cannot start. Each must print one error with the key, the address or path and
 // the remedy, exit with 1, or 9 for an invalid configuration, and leave its other ports free.
 func TestStartFailureIsOneSentence(t *testing.T) {
+	e2e.Parallel(t)
 	held, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	t.Cleanup(func() { held.Close() })

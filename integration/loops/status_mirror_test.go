@@ -98,7 +98,7 @@ func (f *fakeCopier) report(ctx context.Context) error {
 }
 
 func TestHealthMetricsAndConsoleShowAMirror(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	c := e2e.Start(t, 1, harness.Options{})
 	n, copier := c.Node(1), startFakeCopier(t, c, "old")
 	require.Equal(t, "HEALTHY\n", c.CLI("health", "--exit-when-healthy", "--timeout", "1m").RequireExit(0).Stdout)

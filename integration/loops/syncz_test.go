@@ -18,6 +18,7 @@ import (
 
 // TestSynczWaitsOnceForReplicas restarts a node that a throttle keeps from catching up.
 func TestSynczWaitsOnceForReplicas(t *testing.T) {
+	e2e.Parallel(t)
 	c := e2e.Start(t, 3, harness.Options{Settings: "replication: { lag_time_max: 2s, fetch_max_bytes: 1MiB }"})
 	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
 	defer cancel()

@@ -32,6 +32,7 @@ var throttles = []string{metadata.SettingLeaderRate, metadata.SettingFollowerRat
 // TestThrottledReassignmentTakesItsTime moves a replica as kafka-reassign-partitions --throttle does, with a writer that waits for
 // all in-sync replicas. They are throttled too and must not be delayed. Then it cleans up as --verify does.
 func TestThrottledReassignmentTakesItsTime(t *testing.T) {
+	e2e.Exclusive(t, "it asserts a copy rate and a latency")
 	table := resultTable(t, "round", "rule", "MiB", "MiB/s", "expected", "moved in", "median ack before", "median ack during", "verdict")
 	for round := range e2e.Rounds(1) {
 		rule := bothRules[round%len(bothRules)]

@@ -35,6 +35,7 @@ func usersOf(t *testing.T, c *e2e.Cluster, topic string) (u client.TopicUsers) {
 // TestUsersOfATopic lets a producer, a member of a group and a plain consumer use one topic, and nobody another. Only the second may be
 // deleted, and only while every node responds.
 func TestUsersOfATopic(t *testing.T) {
+	e2e.Parallel(t)
 	c := e2e.Start(t, 3, harness.Options{})
 	c.CreateTopic("orders", 3)
 	c.CreateTopic("idle", 3)
@@ -97,6 +98,7 @@ func TestUsersOfATopic(t *testing.T) {
 
 // TestTopicIsNotSafeWhileItsGroupMoves: a group that keeps offsets counts at any moment, also when neither coordinator lists it.
 func TestTopicIsNotSafeWhileItsGroupMoves(t *testing.T) {
+	e2e.Parallel(t)
 	c := e2e.Start(t, 3, harness.Options{})
 	c.CreateTopic("idle", 1)
 	asked := c.Admin()

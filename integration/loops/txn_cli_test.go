@@ -18,6 +18,7 @@ import (
 )
 
 func TestOperatorFindsAndAbortsTransactions(t *testing.T) {
+	e2e.Parallel(t)
 	c := e2e.Start(t, 1, harness.Options{Settings: "groups: { initial_rebalance_delay: 10ms }"})
 	run := func(code int, args string) string {
 		t.Helper()

@@ -26,6 +26,7 @@ func coordinatorsInSync(t *testing.T, c *e2e.Cluster) {
 }
 
 func TestPendingOffsetsSurviveCoordinatorKill(t *testing.T) {
+	e2e.Parallel(t)
 	c := e2e.Start(t, 3, harness.Options{})
 	c.CreateTopic("orders", 1, "commit.rule=isr")
 	// send tries every node until one gives the expected response, and returns that node.

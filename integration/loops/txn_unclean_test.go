@@ -53,6 +53,7 @@ func beginRaw(t *testing.T, c *e2e.Cluster, id string, input int32, v2 bool) fun
 
 // The only surviving replica of a data partition and of an offsets partition has four transactions, but not their markers (KAFKA-20716).
 func TestUncleanElectionLosesMarkers(t *testing.T) {
+	e2e.Parallel(t)
 	c := e2e.Start(t, 3, harness.Options{})
 	c.CreateTopic("orders", 4, "compression.type=gzip")
 	for keyType := range int8(2) { // creates both internal topics

@@ -27,6 +27,7 @@ func authenticate(t *testing.T, c *client.Conn) error {
 
 // Password changes and user deletions apply on every node, whichever node received them.
 func TestUsersChangeOnEveryNodeAtOnce(t *testing.T) {
+	e2e.Exclusive(t, "a change must reach every node within a second")
 	c := e2e.Start(t, 3, e2e.WithSASL(t))
 	old, next := e2e.SecretFile(t, "old"), e2e.SecretFile(t, "next")
 	c.CLI("user", "add", "admin", "--super", "--new-password-file", old).RequireExit(0) // the last super user cannot go
@@ -74,6 +75,7 @@ func TestUsersChangeOnEveryNodeAtOnce(t *testing.T) {
 
 // A node is ready once the user exists who can log in: whatever starts with the cluster logs in at once.
 func TestFirstUserExistsWhenNodesAreReady(t *testing.T) {
+	e2e.Parallel(t)
 	for range 2 {
 		opt := e2e.WithSASL(t)
 		opt.Settings = fmt.Sprintf(`access: { mode: enforce, first_user_file: %q }`, e2e.SecretFile(t, "admin:first"))
@@ -94,6 +96,7 @@ func TestFirstUserExistsWhenNodesAreReady(t *testing.T) {
 
 // Each node records its own ACL denials, and acl suggest queries every node.
 func TestSuggestsRulesFromWhatAllNodesRefused(t *testing.T) {
+	e2e.Parallel(t)
 	c := e2e.Start(t, 3, e2e.WithSASL(t))
 	password := e2e.SecretFile(t, "secret")
 	c.CLI("user", "add", "bob", "--new-password-file", password).RequireExit(0)

@@ -50,7 +50,7 @@ func churnVerifiedTopics(t *testing.T, e *e2e.Endpoint) (stop func()) {
 }
 
 func TestVerifyMirrorUnderLoadAndAfterPromotion(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	opt := harness.Options{Settings: fastCompaction}
 	source, target := e2e.Start(t, 1, opt).Endpoint, e2e.Start(t, 1, opt).Endpoint
 	from := "--from-brokers " + strings.Join(source.Seeds(), ",")

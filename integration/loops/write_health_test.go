@@ -47,7 +47,7 @@ func awaitReason(t *testing.T, through *harness.Node, kind string) (reason clien
 // TestIsolatedLeaderAcceptsAcksOneOnlyIfConfigured cuts the last of three nodes off from the other two. Health must say what its
 // producers see, and name the setting that changes it.
 func TestIsolatedLeaderAcceptsAcksOneOnlyIfConfigured(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	for setting, acceptedBy := range map[string][]string{"false": nil, "true": {"min1"}} {
 		t.Run(setting, func(t *testing.T) {
 			t.Parallel()
@@ -102,7 +102,7 @@ func dialOnly(n *harness.Node) func(ctx context.Context, network, address string
 
 // TestHungDiskMovesLeadership lets the leader's next write hang. No call returns, so no latency is ever measured.
 func TestHungDiskMovesLeadership(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	c := e2e.Start(t, 3, harness.Options{})
 	c.CreateTopicOn("hung", [][]int32{{1, 2, 3}})
 	c.AwaitInSync("hung")

@@ -29,6 +29,7 @@ func lostOnly(r history.Report) (count, allowed int) {
 // The test kills and cuts off leaders until a record of acks=1 is lost. The exit code must be 0, since acks=1 allows that. The same
 // history must end with 20 if its header claims acks=all.
 func TestAcksOneMayLoseWhatAcksAllMayNot(t *testing.T) {
+	e2e.OptIn(t, "torture-allowed")
 	dir := t.TempDir()
 	saved := filepath.Join(dir, "history")
 	const tries = 4

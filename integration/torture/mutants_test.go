@@ -19,6 +19,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/mutant"
 	"cordwood/integration/torture/history"
 )
@@ -59,6 +60,7 @@ const usual = "--duration 40s --period 4s --recovery 30s"
 
 // Torture must find each mutant within a few runs, and must find nothing wrong with a healthy broker.
 func TestEveryPlantedFaultIsFound(t *testing.T) {
+	e2e.OptIn(t, "torture-mutants")
 	var chosen []string
 	for _, p := range planted {
 		if *plantFlag == "" || slices.Contains(strings.Split(*plantFlag, ","), p.name) {

@@ -19,6 +19,7 @@ import (
 // A leader that was cut off lacks the records that its successor commits. A consumer that comes to it with a later position must not
 // get OFFSET_OUT_OF_RANGE, because it would then start again from the beginning of the log.
 func TestCutOffLeaderResetsNoConsumer(t *testing.T) {
+	e2e.Parallel(t)
 	const topic, most = "t", time.Minute
 	p, err := NewProcesses(ProcessOptions{Binary: e2e.Binary(t), Dir: t.TempDir(), Nodes: 3, Seed: e2e.Seed(t)})
 	require.NoError(t, err)

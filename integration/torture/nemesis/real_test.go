@@ -205,6 +205,7 @@ func down(r *real) func([]int, View) error {
 }
 
 func TestProcessFaultsOnRealNodes(t *testing.T) {
+	e2e.Parallel(t)
 	r := newReal(t, 3)
 	r.done(t, "kill", down(r))
 	r.done(t, "killall", down(r))
@@ -214,6 +215,7 @@ func TestProcessFaultsOnRealNodes(t *testing.T) {
 }
 
 func TestNetworkFaultsOnRealNodes(t *testing.T) {
+	e2e.Parallel(t)
 	r := newReal(t, 5)
 	r.done(t, "isolate", fenced)
 	r.done(t, "halves", fenced)
@@ -243,6 +245,7 @@ func TestNetworkFaultsOnRealNodes(t *testing.T) {
 
 // The test first cuts what a node sends and then what it receives. The node must be fenced in both cases.
 func TestNodeCutInOneDirectionIsFenced(t *testing.T) {
+	e2e.Parallel(t)
 	r := newReal(t, 3)
 	for _, way := range []string{"says", "hears"} {
 		for _, o := range []int{2, 3} {
@@ -261,6 +264,7 @@ func TestNodeCutInOneDirectionIsFenced(t *testing.T) {
 }
 
 func TestDiskFaultsOnRealNodes(t *testing.T) {
+	e2e.Parallel(t)
 	r := newReal(t, 3)
 	r.done(t, "full", notLeading)
 	r.done(t, "slowdisk", nil)
@@ -275,6 +279,7 @@ func TestDiskFaultsOnRealNodes(t *testing.T) {
 
 // Nodes must use the clocks that the test gives them, and wrong clocks must lose nothing.
 func TestClockFaultsOnRealNodes(t *testing.T) {
+	e2e.Parallel(t)
 	r := newReal(t, 3)
 	r.c.CreateTopic("told", 1, "message.timestamp.type=LogAppendTime")
 	client := r.c.Client(kgo.ConsumeTopics("told"))
@@ -299,6 +304,7 @@ func TestClockFaultsOnRealNodes(t *testing.T) {
 }
 
 func TestMetadataFaultsOnRealNodes(t *testing.T) {
+	e2e.Parallel(t)
 	r := newReal(t, 3)
 	for _, n := range r.c.Nodes {
 		e2e.Await(t, wholeWithin, fmt.Sprintf("node %d has a snapshot", n.ID), func() error {
@@ -315,6 +321,7 @@ func TestMetadataFaultsOnRealNodes(t *testing.T) {
 }
 
 func TestMembershipFaultsOnRealNodes(t *testing.T) {
+	e2e.Parallel(t)
 	r := newReal(t, 4)
 	r.done(t, "elect", nil)
 	r.done(t, "rule", func(_ []int, v View) error {
@@ -347,6 +354,7 @@ func TestMembershipFaultsOnRealNodes(t *testing.T) {
 
 // After a schedule with all faults, the cluster must be intact and nothing may be lost.
 func TestScheduleOfAllFaultsOnRealNodes(t *testing.T) {
+	e2e.Parallel(t)
 	r := newReal(t, *size)
 	all, err := Parse("all")
 	require.NoError(t, err)
