@@ -15,7 +15,8 @@ for target in linux/amd64 linux/arm64 darwin/arm64; do
     -version "$version" -output "dist/$name/sbom.cdx.json" "dist/$name/cordwood" 2>/dev/null
   cp LICENSE THIRD_PARTY ./*.md configs/cordwood.yaml "dist/$name/"
   # The manual, and every file that it links to.
-  tar -c --exclude='*.go' docs configs/cordwood.yaml configs/cordwood.service configs/helm configs/monitoring transport/console/openapi.json |
+  tar -c --exclude='*.go' docs configs/cordwood.yaml configs/cordwood.service configs/helm configs/monitoring transport/console/openapi.json \
+    integration/README.md |
     tar -x -C "dist/$name"
   tar -C dist --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner --mode=a+rX,u+w -c "$name" | gzip -n -9 >"dist/$name.tar.gz"
   rm -rf "dist/$name"
