@@ -159,12 +159,3 @@ func poll(t *testing.T, c *kgo.Client, n int) (values []string) {
 	}
 	return values
 }
-
-func await(t *testing.T, what string, event <-chan struct{}) {
-	t.Helper()
-	select {
-	case <-event:
-	case <-time.After(maxWait):
-		t.Fatal("timed out waiting for " + what)
-	}
-}

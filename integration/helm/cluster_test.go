@@ -126,7 +126,7 @@ func (c *cluster) inSyncExcept(pod string) error {
 // cordwood runs the command line outside the pods.
 func (c *cluster) cordwood(args ...string) []byte {
 	c.t.Helper()
-	cmd := exec.Command(*binary, slices.Concat([]string{"-b", c.seeds()[0], "--timeout", maxWait.String()}, c.cliFlags, args)...)
+	cmd := exec.Command(c.binary, slices.Concat([]string{"-b", c.seeds()[0], "--timeout", maxWait.String()}, c.cliFlags, args)...)
 	cmd.Stderr = os.Stderr
 	out, err := cmd.Output()
 	require.NoError(c.t, err, "cordwood %v: %s", args, out)

@@ -52,7 +52,7 @@ func (s *sandbox) create() error {
 	container := &s.Spec.Containers[0]
 	err := errors.Join(os.MkdirAll(root, 0o755), os.MkdirAll(s.file("proc"), 0o755), os.MkdirAll(s.file("etc"), 0o755),
 		os.WriteFile(net, nil, 0o644), os.WriteFile(s.file("cordwood"), nil, 0o755), bindMount(s.file(""), root),
-		bindMount(*binary, root+"/cordwood"), bindMount("/proc", root+"/proc"))
+		bindMount(s.release.binary, root+"/cordwood"), bindMount("/proc", root+"/proc"))
 	if container.SecurityContext.ReadOnlyRootFilesystem {
 		err = errors.Join(err, syscall.Mount("", root, "", syscall.MS_BIND|syscall.MS_REMOUNT|syscall.MS_RDONLY, ""))
 	}

@@ -23,6 +23,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/internal/proc"
 	"cordwood/integration/internal/wait"
 	"cordwood/transport/certs"
@@ -149,6 +150,7 @@ func startDaemon(name string, args ...string) error {
 type release struct {
 	*apiClient
 	namespace string
+	binary    string // that its pods run
 }
 
 // newRelease creates a namespace that enforces the restricted Pod Security Standard.
@@ -158,7 +160,7 @@ func newRelease(t *testing.T, namespace string) *release {
 	require.NoError(t, err)
 	require.NoError(t, c.do(http.MethodPost, "/api/v1/namespaces",
 		object{"metadata": object{"name": namespace, "labels": object{"pod-security.kubernetes.io/enforce": "restricted"}}}, nil))
-	return &release{c, namespace}
+	return &release{c, namespace, e2e.Binary(t)}
 }
 
 // upgrade installs or upgrades the release.

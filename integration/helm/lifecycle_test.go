@@ -18,12 +18,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 
 	"cordwood/fsm/metadata"
+	"cordwood/integration/internal/e2e"
 	"cordwood/transport/certs"
 	"cordwood/transport/client"
 )
 
 // TestSecuredClusterSurvivesRestarts takes a cluster with TLS, SASL and ACLs through the events that Kubernetes causes.
 func TestSecuredClusterSurvivesRestarts(t *testing.T) {
+	e2e.OptIn(t, "helm-test")
 	c := newCluster(t, "secure")
 	ca := c.createSecrets()
 	require.NoError(t, c.upgrade("--values", secureValues))
@@ -51,6 +53,7 @@ func TestSecuredClusterSurvivesRestarts(t *testing.T) {
 
 // TestScaling grows a cluster with the default values from one node to four, and shrinks it again.
 func TestScaling(t *testing.T) {
+	e2e.OptIn(t, "helm-test")
 	c := newCluster(t, "scaling")
 	require.NoError(t, c.upgrade("--set=replicas=1"))
 	c.awaitPods(1, 1)

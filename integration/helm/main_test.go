@@ -5,7 +5,6 @@ package helm
 import (
 	"context"
 	"errors"
-	"flag"
 	"fmt"
 	"os"
 	"os/exec"
@@ -29,10 +28,7 @@ const (
 	maxWait = 5 * time.Minute
 )
 
-var (
-	binary  = flag.String("binary", "../../bin/cordwood", "the binary under test")
-	workDir = os.Getenv(workDirVariable)
-)
+var workDir = os.Getenv(workDirVariable)
 
 func TestMain(m *testing.M) {
 	var err error

@@ -11,6 +11,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"cordwood/integration/internal/e2e"
 )
 
 // configMapRelease is the last release whose chart kept the configuration in a ConfigMap.
@@ -18,6 +20,7 @@ const configMapRelease = "0c2e619"
 
 // TestBadConfigurationSparesRunningPods upgrades with a value that only a node rejects: from the released chart, and from this one.
 func TestBadConfigurationSparesRunningPods(t *testing.T) {
+	e2e.OptIn(t, "helm-test")
 	const bad, unchecked = "--set=config.storage.retention_ms=soon", "--set=configCheck.enabled=false"
 	c, dir := newCluster(t, "bad-config"), t.TempDir()
 	archive := filepath.Join(dir, "chart.tar")
@@ -56,6 +59,7 @@ func TestBadConfigurationSparesRunningPods(t *testing.T) {
 
 // TestScaleDownNeedsEvidenceOfADecommission runs no kubelet, so no pod is ready.
 func TestScaleDownNeedsEvidenceOfADecommission(t *testing.T) {
+	e2e.OptIn(t, "helm-test")
 	r := newRelease(t, "scale-down")
 	scale := func(flags ...string) error { return r.upgrade(append(flags, "--set=configCheck.enabled=false")...) }
 	awaitPods := func(n int) {

@@ -16,10 +16,12 @@ import (
 	"go.yaml.in/yaml/v3"
 
 	"cordwood/configs"
+	"cordwood/integration/internal/e2e"
 	"cordwood/integration/monitoring"
 )
 
 func TestInvalidValuesAreRejected(t *testing.T) {
+	e2e.OptIn(t, "helm-test")
 	const scram, external = "sasl: {mechanisms: [SCRAM-SHA-512]}", "listeners: {external: {enabled: true, "
 	for values, want := range map[string]string{
 		"replicaCount: 3":                                    "replicaCount",
@@ -64,6 +66,7 @@ func TestInvalidValuesAreRejected(t *testing.T) {
 
 // TestAlertRulesAreRestrictedToTheRelease compares the rendered rules with their source, and has Prometheus load them.
 func TestAlertRulesAreRestrictedToTheRelease(t *testing.T) {
+	e2e.OptIn(t, "helm-test")
 	const scope, omitted = `job="cordwood/orders-cordwood", namespace="kafka"`, "CordwoodGroupInactive"
 	out, err := helm("template", "orders", chart, "--namespace=kafka", "--show-only=templates/prometheusrule.yaml", valuesFlag(t,
 		"serviceMonitor: {enabled: true}\nprometheusRule: {enabled: true, consoleURL: 'https://console.example/', omit: ["+omitted+"]}"))
@@ -96,12 +99,14 @@ func TestAlertRulesAreRestrictedToTheRelease(t *testing.T) {
 }
 
 func TestChartPassesLint(t *testing.T) {
+	e2e.OptIn(t, "helm-test")
 	out, err := helm("lint", "--strict", chart, "--values", secureValues)
 	require.NoError(t, err, out)
 }
 
 // TestAPIServerAcceptsVariants installs the chart, waits until its pods are admitted, and loads a pod's configuration as a node does.
 func TestAPIServerAcceptsVariants(t *testing.T) {
+	e2e.OptIn(t, "helm-test")
 	secure, err := os.ReadFile(secureValues)
 	require.NoError(t, err)
 	installOperatorCRD(t, "ServiceMonitor")
@@ -165,6 +170,7 @@ func TestAPIServerAcceptsVariants(t *testing.T) {
 
 // TestNamespacesEnforcePodSecurity shows that the admission of the other tests' pods means something.
 func TestNamespacesEnforcePodSecurity(t *testing.T) {
+	e2e.OptIn(t, "helm-test")
 	r := newRelease(t, "as-root")
 	require.NoError(t, r.upgrade("--set=podSecurityContext.runAsNonRoot=false"))
 	eventually(t, "the pods are rejected", func() error {

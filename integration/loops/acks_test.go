@@ -3,9 +3,7 @@
 package loops
 
 import (
-	"context"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -28,8 +26,7 @@ func TestCommitRuleIsTheSameWhicheverToolSetsIt(t *testing.T) {
 	c.AwaitTopic("o")
 	c.CreateTopic("k", 3)
 	admin := kadm.NewClient(c.Client())
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
+	ctx := e2e.Context(t, time.Minute)
 	set := func(name, value string) kadm.AlterConfig {
 		return kadm.AlterConfig{Op: kadm.SetConfig, Name: name, Value: kadm.StringPtr(value)}
 	}
@@ -83,7 +80,7 @@ func TestMinAcksRaisesWeakerAcks(t *testing.T) {
 	c.AwaitTopic("o")
 	c.AwaitInSync("o")
 	leader := c.Leader("o", 0)
-	followers := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *harness.Node) bool { return n == leader })
+	followers := c.Others(leader)
 	end := func() float64 {
 		return e2e.Metric(t, leader, `cordwood_partition_log_end_offset{partition="0",topic="o"}`)
 	}
@@ -91,8 +88,7 @@ func TestMinAcksRaisesWeakerAcks(t *testing.T) {
 
 	client := e2e.At(t, leader.External).Client(kgo.DefaultProduceTopic("o"), kgo.RequiredAcks(kgo.LeaderAck()),
 		kgo.DisableIdempotentWrite(), kgo.ProducerLinger(0), kgo.ProduceRequestTimeout(30*time.Second))
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
+	ctx := e2e.Context(t, time.Minute)
 	require.NoError(t, client.ProduceSync(ctx, kgo.StringRecord("warm")).FirstErr())
 	before, counted := end(), e2e.Metric(t, leader, raised)
 	require.Equal(t, 1.0, counted)

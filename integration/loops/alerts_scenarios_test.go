@@ -120,8 +120,7 @@ func (r *alertRun) stalledOperations() {
 		require.Empty(t, r.active("OperationStalled", "kind"), "it is slow, but it advances")
 		require.NoError(t, target.Kill())
 		r.fires("OperationStalled", "kind", kind)
-		require.NoError(t, target.Start())
-		require.NoError(t, target.WaitReady(t.Context()))
+		e2e.StartNode(t, target)
 	}
 
 	stall("balance", "cluster", "balance")
@@ -139,7 +138,7 @@ func (r *alertRun) partialFailures() {
 	r.c = e2e.Start(t, 3, harness.Options{Edges: &harness.EdgeOptions{}})
 	r.prometheus.Scrape(mainJob, r.c.Cluster)
 	controller := r.c.Node(r.c.Info().Controller)
-	others := slices.DeleteFunc(slices.Clone(r.c.Nodes), func(n *harness.Node) bool { return n == controller })
+	others := r.c.Others(controller)
 	a, b := others[0], others[1]
 	replicas := [][]int32{ids([]*harness.Node{controller, a, b})}
 	r.c.CreateTopicOn("all", replicas, "commit.rule=isr")

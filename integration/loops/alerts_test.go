@@ -300,14 +300,12 @@ func (r *alertRun) nodeFailures() {
 	t, n := r.t, r.c.Node(3)
 	dir := fmt.Sprintf("{dir=%q}", n.DataDir())
 	total := e2e.Metric(t, n, "cordwood_storage_total_bytes"+dir)
-	config, err := os.ReadFile(n.ConfigFile())
-	require.NoError(t, err)
+	config := e2e.ReadFile(t, n.ConfigFile())
 	restartWith := func(diskStop float64) {
 		require.NoError(t, n.Stop(time.Minute))
-		text := strings.Replace(string(config), "storage: {", fmt.Sprintf("storage: { disk_stop: %dMiB,", int64(diskStop)>>20), 1)
+		text := strings.Replace(config, "storage: {", fmt.Sprintf("storage: { disk_stop: %dMiB,", int64(diskStop)>>20), 1)
 		require.NoError(t, os.WriteFile(n.ConfigFile(), []byte(text), 0o644))
-		require.NoError(t, n.Start())
-		require.NoError(t, n.WaitReady(t.Context()))
+		e2e.StartNode(t, n)
 	}
 
 	r.c.CreateTopicOn("strict", [][]int32{{1, 2, 3}}, "min.insync.replicas=3")

@@ -5,7 +5,6 @@ package loops
 import (
 	"encoding/json"
 	"fmt"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -65,11 +64,10 @@ func TestAuditHasEveryChangeOnce(t *testing.T) {
 	}
 	complete("at first")
 
-	at := slices.Index(c.Nodes, c.Leader(client.AuditTopic, 0))
-	killed, others := c.Nodes[at], slices.Delete(slices.Clone(c.Nodes), at, at+1)
+	killed := c.Leader(client.AuditTopic, 0)
 	require.NoError(t, killed.Kill())
 	for range 5 {
-		for _, n := range others {
+		for _, n := range c.Others(killed) {
 			through(n)
 		}
 	}

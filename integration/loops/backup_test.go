@@ -300,9 +300,8 @@ func TestReleasedDataOfBackups(t *testing.T) {
 		source.CLIf("quota set --user alice --write-rate 1MiB").RequireExit(0)
 		require.NoError(t, os.WriteFile(backupSample+".txt", []byte(backUpTwice(t, source, backupSample)), 0o644))
 	}
-	want, err := os.ReadFile(backupSample + ".txt")
-	require.NoError(t, err)
+	want := e2e.ReadFile(t, backupSample+".txt")
 	target := e2e.Start(t, 1, e2e.WithSASL(t)).Endpoint
 	require.Contains(t, target.CLIf("backup restore %s --quotas", backupSample).RequireExit(0).Output(), "1 group, 1 ACL and 1 quota")
-	require.Equal(t, string(want), content(t, target, backedUpTopics...))
+	require.Equal(t, want, content(t, target, backedUpTopics...))
 }

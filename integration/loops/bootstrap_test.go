@@ -26,7 +26,7 @@ func TestOneClusterFormsInAnyOrder(t *testing.T) {
 	table := resultTable(t, "round", "voters", "order", "founded by", "ready in", "wiped", "non-voter first", "votes again in", "wiped first",
 		"all in sync in", "cluster ids", "verdict")
 	for round := range e2e.Rounds(1) {
-		ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
+		ctx := e2e.Context(t, 4*time.Minute)
 		votes := 3 + round%2*2
 		c := e2e.Prepare(t, 5, harness.Options{RaftSettings: []string{fmt.Sprintf("voters: %d", votes)}})
 		b := bootstrap{c: c, ctx: ctx, votes: votes}
@@ -53,8 +53,7 @@ func TestOneClusterFormsInAnyOrder(t *testing.T) {
 		old := b.directoryOf(t, wiped, all)
 		require.NoError(t, wiped.Wipe())
 		began = time.Now()
-		require.NoError(t, wiped.Start())
-		require.NoError(t, wiped.WaitReady(ctx))
+		e2e.StartNode(t, wiped)
 		b.voters(t, "the wiped voter from its new directory, and not from the old one", func(voters []client.Voter) bool {
 			return slices.ContainsFunc(voters, func(v client.Voter) bool { return v.ID == int32(wiped.ID) && v.Directory != old }) &&
 				!slices.ContainsFunc(voters, func(v client.Voter) bool { return v.Directory == old })
@@ -63,14 +62,11 @@ func TestOneClusterFormsInAnyOrder(t *testing.T) {
 		b.nonVoterFirst(t, c.LogsSince(mark), wiped)
 		c.AwaitInSync("loop")
 		require.NoError(t, w.WaitAcked(ctx, 100))
-		require.NoError(t, w.Stop(60*time.Second))
-		require.Empty(t, w.Errors())
+		e2e.StopWriter(t, w, 60*time.Second)
 
 		// Stop all, wipe two, and start these first. One replica of each partition is left.
 		first := b.twoToWipe(t, rng.Perm(5))
-		for _, n := range c.Nodes {
-			require.NoError(t, n.Stop(30*time.Second))
-		}
+		e2e.StopNodes(t, c.Nodes...)
 		mark = c.MarkLogs()
 		for _, n := range first {
 			require.NoError(t, n.Wipe())
@@ -84,7 +80,7 @@ func TestOneClusterFormsInAnyOrder(t *testing.T) {
 		founded, by := b.countBootstraps(t)
 		require.Equal(t, 1, founded, "no second bootstrap")
 		v := c.Verify("loop", w.File)
-		require.Equal(t, "ok", v.Verdict, "%+v", v)
+		v.RequireOK(t)
 		clusters := b.clusterIDs(t)
 		require.Equal(t, []string{b.id}, clusters)
 		for i := range order {
@@ -92,7 +88,6 @@ func TestOneClusterFormsInAnyOrder(t *testing.T) {
 		}
 		table.Add(round, votes, fmt.Sprint(order), by, ready, wiped.ID, "yes", again, ids(first), whole, len(clusters), v.Verdict)
 		require.NoError(t, c.Close())
-		cancel()
 	}
 }
 

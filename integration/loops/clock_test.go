@@ -5,7 +5,6 @@ package loops
 import (
 	"encoding/json"
 	"fmt"
-	"os"
 	"slices"
 	"testing"
 	"time"
@@ -88,8 +87,7 @@ func (p *clockProbe) leaders() (nodes []int) {
 func (p *clockProbe) restartWithClock(n *harness.Node, offset time.Duration) {
 	require.NoError(p.t, n.Stop(30*time.Second))
 	require.NoError(p.t, n.SetClock(offset))
-	require.NoError(p.t, n.Start())
-	require.NoError(p.t, n.WaitReady(p.t.Context()))
+	e2e.StartNode(p.t, n)
 }
 
 // awaitBlame waits until health names exactly these nodes in a reason or warning.
@@ -151,9 +149,7 @@ func TestOnlyVoterWaitsAfterAStartFarAhead(t *testing.T) {
 		require.InDelta(t, 1, e2e.Metric(t, n, "cordwood_clock_waiting"), 0)
 		p.requireNothingDeleted()
 	}
-	log, err := os.ReadFile(n.LogFile())
-	require.NoError(t, err)
-	require.Contains(t, string(log), "waiting before anything is deleted by time")
+	require.Contains(t, e2e.ReadFile(t, n.LogFile()), "waiting before anything is deleted by time")
 
 	require.NoError(t, n.SetClock(0))
 	p.awaitBlame(client.ClockUnchecked)

@@ -3,7 +3,6 @@
 package loops
 
 import (
-	"context"
 	"encoding/json"
 	"path/filepath"
 	"strings"
@@ -24,8 +23,7 @@ func TestKilledLeaderLosesNoRecompressedBatch(t *testing.T) {
 	c := e2e.Start(t, 3, harness.Options{})
 	c.CreateTopic("loop", 1, "compression.type=zstd", "segment.jitter.ms=1000")
 	w := c.StartWriterWith(workload.WriterOptions{Topic: "loop", Tag: "zstd", Rate: 1000, Size: 500})
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
+	ctx := e2e.Context(t, 2*time.Minute)
 	for range 3 {
 		require.NoError(t, w.WaitAcked(ctx, 500))
 		c.AwaitInSync("loop")
@@ -35,10 +33,9 @@ func TestKilledLeaderLosesNoRecompressedBatch(t *testing.T) {
 		require.NoError(t, leader.Start())
 		require.NoError(t, c.WaitReady(ctx, 30*time.Second))
 	}
-	require.NoError(t, w.Stop(30*time.Second))
-	require.Empty(t, w.Errors())
+	e2e.StopWriter(t, w, 30*time.Second)
 	v := c.Verify("loop", w.File)
-	require.Equal(t, "ok", v.Verdict, "%+v", v)
+	v.RequireOK(t)
 	c.AwaitInSync("loop")
 	require.Contains(t, c.CLI("topic", "describe", "loop").RequireExit(0).Stdout, "segment.jitter.ms=1000 has no effect")
 

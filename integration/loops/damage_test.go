@@ -4,7 +4,6 @@ package loops
 
 import (
 	"bytes"
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -57,11 +56,10 @@ func TestDamagedReplicaIsRepairedFromItsLeader(t *testing.T) {
 	var files []string
 	for round := range e2e.Rounds(1) {
 		for _, d := range damages {
-			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+			ctx := e2e.Context(t, 2*time.Minute)
 			w := c.StartWriterWith(workload.WriterOptions{Topic: "loop", Tag: fmt.Sprintf("r%dc%d", round, len(files)), Rate: 500, Size: 5000})
 			require.NoError(t, w.WaitAcked(ctx, 500+rng.IntN(500)))
-			require.NoError(t, w.Stop(30*time.Second))
-			require.Empty(t, w.Errors())
+			e2e.StopWriter(t, w, 30*time.Second)
 			files = append(files, w.File)
 			quiet := time.Now()
 			c.AwaitInSync("loop")
@@ -72,7 +70,7 @@ func TestDamagedReplicaIsRepairedFromItsLeader(t *testing.T) {
 			role := "follower"
 			if d.leader {
 				role = "leader, all down"
-				down = slices.DeleteFunc(slices.Clone(c.Nodes), func(n *harness.Node) bool { return n == victim })
+				down = c.Others(victim)
 				down = append(down, victim) // stop it last, so that it stays the leader
 			}
 			by := "SIGTERM"
@@ -81,9 +79,7 @@ func TestDamagedReplicaIsRepairedFromItsLeader(t *testing.T) {
 				require.NoError(t, harness.Sleep(ctx, quietFor-time.Since(quiet)))
 				require.NoError(t, c.Kill(down...))
 			} else {
-				for _, n := range down {
-					require.NoError(t, n.Stop(30*time.Second))
-				}
+				e2e.StopNodes(t, down...)
 			}
 			spoiled := d.do(t, rng, filepath.Join(victim.DataDir(), fmt.Sprintf("loop-%d", p)))
 			began := time.Now()
@@ -93,8 +89,7 @@ func TestDamagedReplicaIsRepairedFromItsLeader(t *testing.T) {
 			took := time.Since(began)
 			v := c.Verify("loop", files...)
 			table.Add(round, d.what, role, by, spoiled, took, size, v.Acknowledged, v.Lost, v.Verdict)
-			require.Equal(t, "ok", v.Verdict, "%+v", v)
-			cancel()
+			v.RequireOK(t)
 		}
 	}
 }

@@ -9,7 +9,6 @@ import (
 	"io/fs"
 	"net/http"
 	"net/http/httptest"
-	"os"
 	"path/filepath"
 	"strings"
 	"testing"
@@ -85,9 +84,7 @@ func TestBundleHoldsNoSecretsOrRecords(t *testing.T) {
 		"-H", "PLANTED-header=PLANTED").RequireExit(0)
 	secrets := []string{"PLANTED", claims, encode([]byte(clinicPassword))}
 	for _, name := range []string{"node.key", "ca.key", "client.key"} {
-		key, err := os.ReadFile(c.file(name))
-		require.NoError(t, err)
-		secrets = append(secrets, strings.Split(string(key), "\n")[1:3]...)
+		secrets = append(secrets, strings.Split(e2e.ReadFile(t, c.file(name)), "\n")[1:3]...)
 	}
 	args := append(c.as("admin"), "--config", n1.ConfigFile(), "--log", n1.LogFile(), "--timeout", "30s")
 	collect := func(args ...string) (map[string]string, int) {

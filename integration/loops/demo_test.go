@@ -17,6 +17,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/internal/e2e"
+	"cordwood/integration/internal/proc"
 )
 
 // TestKilledDemoLeavesNothingBehind kills a demo with SIGKILL while its nodes run. The next demo must remove the directories
@@ -63,10 +64,8 @@ func TestDemoStaysForOtherPrograms(t *testing.T) {
 	defer cancel()
 	demo := exec.CommandContext(ctx, e2e.Binary(t), "demo", "--stay")
 	demo.Env = append(os.Environ(), "TMPDIR="+tmp)
-	out, err := demo.StdoutPipe()
+	process, out, err := proc.StartPiped(demo)
 	require.NoError(t, err)
-	demo.Stderr = demo.Stdout // in one pipe, so that a failure shows why the demo ended
-	require.NoError(t, demo.Start())
 	var seeds, output string
 	for lines := bufio.NewScanner(out); seeds == "" && lines.Scan(); {
 		output += lines.Text() + "\n"
@@ -85,10 +84,10 @@ func TestDemoStaysForOtherPrograms(t *testing.T) {
 	require.Equal(t, []string{"hello"}, got)
 	c.Close()
 
-	require.NoError(t, demo.Process.Signal(syscall.SIGTERM))
+	require.NoError(t, process.Signal(syscall.SIGTERM))
 	_, err = io.Copy(io.Discard, out) // ends once the last child is gone
 	require.NoError(t, err)
-	require.NoError(t, demo.Wait(), "exit code")
+	require.NoError(t, process.Err(), "exit code")
 	left, err := os.ReadDir(tmp)
 	require.NoError(t, err)
 	require.Empty(t, left)

@@ -30,8 +30,7 @@ func TestMorePartitionsThanFileDescriptors(t *testing.T) {
 	limit := []string{"prlimit", fmt.Sprintf("--nofile=%d:%d", *fewDescriptors, *fewDescriptors)}
 	// The journal of dev_mode looks at every file at each rename, which takes most of the time with so many.
 	c := e2e.Start(t, 3, harness.Options{Production: true, Command: func(int) []string { return limit }})
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Minute)
-	defer cancel()
+	ctx := e2e.Context(t, 30*time.Minute)
 
 	began := time.Now()
 	const perTopic = 1000 // a request creates at most so many within its time
@@ -45,8 +44,7 @@ func TestMorePartitionsThanFileDescriptors(t *testing.T) {
 	n := c.Nodes[1]
 	require.NoError(t, n.Kill())
 	began = time.Now()
-	require.NoError(t, n.Start())
-	require.NoError(t, n.WaitReady(ctx))
+	e2e.StartNode(t, n)
 	back := time.Since(began)
 	second := writeToEach(t, ctx, c)
 

@@ -3,7 +3,6 @@
 package loops
 
 import (
-	"context"
 	"os"
 	"testing"
 	"time"
@@ -20,25 +19,21 @@ import (
 // the producer must be as fast as before.
 func TestSlowDiskMovesLeadership(t *testing.T) {
 	e2e.Parallel(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
-	defer cancel()
+	ctx := e2e.Context(t, 4*time.Minute)
 	c := e2e.Start(t, 3, harness.Options{})
-	for name, rule := range map[string]string{"i": "isr", "q": "quorum"} {
-		c.CreateTopicOn(name, [][]int32{{1, 2, 3}}, "commit.rule="+rule)
-		c.AwaitInSync(name)
-	}
-	i, q := c.StartWriter("i", "a", 200), c.StartWriter("q", "a", 200)
-	require.NoError(t, i.WaitAcked(ctx, 200))
+	writers := writeToReplicas(c, []int32{1, 2, 3})
+	require.NoError(t, writers["isr"].WaitAcked(ctx, 200))
 	require.NoError(t, os.WriteFile(vfs.RulesFile(c.Node(1).DataDir()), []byte(`[{"op":"write","path":"*.log","delay":"600ms"}]`), 0o644))
 	began := time.Now()
-	for _, name := range []string{"i", "q"} {
+	for _, name := range bothRules {
 		e2e.AwaitPartitions(t, c.Node(3), name, 40*time.Second, "another leader", func(v client.Partition) bool { return v.Leader > 1 })
 	}
 	t.Logf("other nodes lead %s after the disk became slow", time.Since(began).Round(time.Millisecond))
-	require.NoError(t, q.WaitAcked(ctx, 1000))
+	require.NoError(t, writers["quorum"].WaitAcked(ctx, 1000))
 	require.NoError(t, os.WriteFile(vfs.RulesFile(c.Node(1).DataDir()), []byte(`[]`), 0o644))
-	require.Equal(t, "ok", c.StopAndVerify("i", i).Verdict)
-	require.Equal(t, "ok", c.StopAndVerify("q", q).Verdict)
+	for rule, w := range writers {
+		c.StopAndVerify(rule, w).RequireOK(t)
+	}
 }
 
 // TestFullDiskMovesLeadership fills the disk of the node that leads a topic of each rule. Only that node may reject records.
@@ -46,51 +41,38 @@ func TestSlowDiskMovesLeadership(t *testing.T) {
 // must catch up and lead as before.
 func TestFullDiskMovesLeadership(t *testing.T) {
 	e2e.Parallel(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
-	defer cancel()
+	ctx := e2e.Context(t, 4*time.Minute)
 	c := e2e.Start(t, 3, harness.Options{ClusterSettings: []string{shortSession}})
 	full := c.Node(1)
-	names := []string{"i", "q"}
-	for _, name := range names {
-		rule := "isr"
-		if name == "q" {
-			rule = "quorum"
-		}
-		c.CreateTopicOn(name, [][]int32{{1, 2, 3}}, "commit.rule="+rule)
-		c.AwaitInSync(name)
-	}
+	writers := writeToReplicas(c, []int32{1, 2, 3})
 	leader := func(name string, is func(id int) bool) {
 		e2e.AwaitPartitions(t, c.Node(3), name, 30*time.Second, "another leader", func(v client.Partition) bool { return is(int(v.Leader)) })
 	}
-	leader("i", func(id int) bool { return id == full.ID })
-	leader("q", func(id int) bool { return id == full.ID })
-	i, q := c.StartWriter("i", "a", 200), c.StartWriter("q", "a", 200)
-	require.NoError(t, i.WaitAcked(ctx, 200))
-	require.NoError(t, q.WaitAcked(ctx, 200))
+	for _, name := range bothRules {
+		leader(name, func(id int) bool { return id == full.ID })
+	}
+	writers.AwaitAcked(ctx, t, 200)
 
 	rules := vfs.RulesFile(full.DataDir())
 	require.NoError(t, os.WriteFile(rules,
 		[]byte(`[{"op":"write","path":"*.log","error":"ENOSPC","short":10},{"op":"write","path":"cordwood-reserve","error":"ENOSPC"}]`), 0o644))
 	began := time.Now()
-	for _, name := range names {
+	for _, name := range bothRules {
 		leader(name, func(id int) bool { return id > 0 && id != full.ID })
 	}
 	moved := time.Since(began)
-	require.NoError(t, i.WaitAcked(ctx, 200))
-	require.NoError(t, q.WaitAcked(ctx, 200))
+	writers.AwaitAcked(ctx, t, 200)
 
 	require.NoError(t, os.WriteFile(rules, []byte(`[]`), 0o644))
-	for _, name := range names {
+	for _, name := range bothRules {
 		leader(name, func(id int) bool { return id == full.ID })
 		c.AwaitInSync(name)
 	}
 	t.Logf("other nodes lead %s after the disk was full; the longest pause of a producer: isr %s, quorum %s", moved.Round(time.Millisecond),
-		i.LongestGap(began).Round(time.Millisecond), q.LongestGap(began).Round(time.Millisecond))
-	for _, w := range []struct {
-		topic string
-		v     e2e.Verified
-	}{{"i", c.StopAndVerify("i", i)}, {"q", c.StopAndVerify("q", q)}} {
-		require.Equal(t, "ok", w.v.Verdict, "%s: %+v", w.topic, w.v)
-		require.Zero(t, w.v.Lost+w.v.Duplicated)
+		writers["isr"].LongestGap(began).Round(time.Millisecond), writers["quorum"].LongestGap(began).Round(time.Millisecond))
+	for rule, w := range writers {
+		v := c.StopAndVerify(rule, w)
+		v.RequireOK(t)
+		require.Zero(t, v.Lost+v.Duplicated)
 	}
 }

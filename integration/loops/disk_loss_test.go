@@ -3,8 +3,6 @@
 package loops
 
 import (
-	"context"
-	"fmt"
 	"math/rand/v2"
 	"slices"
 	"testing"
@@ -14,7 +12,6 @@ import (
 
 	"cordwood/integration/harness"
 	"cordwood/integration/internal/e2e"
-	"cordwood/integration/torture/workload"
 	"cordwood/logstore/vfs"
 	"cordwood/transport/client"
 )
@@ -41,7 +38,7 @@ func TestNodeThatLostRecordsElectsNobody(t *testing.T) {
 			v := a.c.StopAndVerify(rule, a.writers[rule])
 			table.Add(round, rule, a.first.ID, a.amnesiac.ID, a.holder.ID, how, list(a.untrusted[rule]), a.leaderless, a.ledAgain, a.certified,
 				v.Acknowledged, v.Lost, v.Verdict)
-			require.Equal(t, "ok", v.Verdict, "%+v", v)
+			v.RequireOK(t)
 			require.Equal(t, a.writers[rule].Acked(), v.Acknowledged)
 		}
 		lines := a.c.LogsSince(a.mark)
@@ -55,7 +52,7 @@ func TestNodeThatLostRecordsElectsNobody(t *testing.T) {
 type diskLossRound struct {
 	c                       *e2e.Cluster
 	mark                    e2e.LogMark
-	writers                 map[string]*workload.Writer // by rule
+	writers                 e2e.Writers // by rule
 	first, amnesiac, holder *harness.Node
 
 	untrusted                       map[string][]int32 // as reported while the holder was away
@@ -64,13 +61,8 @@ type diskLossRound struct {
 
 func newAmnesia(t *testing.T, rng *rand.Rand) *diskLossRound {
 	t.Helper()
-	a := &diskLossRound{c: e2e.Start(t, 3, harness.Options{ClusterSettings: []string{shortSession}}), writers: map[string]*workload.Writer{},
-		untrusted: map[string][]int32{}}
-	for _, rule := range bothRules {
-		a.c.CreateTopic(rule, 3, "commit.rule="+rule)
-		a.c.AwaitInSync(rule)
-		a.writers[rule] = a.c.StartWriter(rule, rule, 200)
-	}
+	a := &diskLossRound{c: e2e.Start(t, 3, harness.Options{ClusterSettings: []string{shortSession}}), untrusted: map[string][]int32{}}
+	a.writers = writeUnderBothRules(a.c)
 	order := rng.Perm(3)
 	a.first, a.amnesiac, a.holder = a.c.Nodes[order[0]], a.c.Nodes[order[1]], a.c.Nodes[order[2]]
 	a.mark = a.c.MarkLogs()
@@ -79,14 +71,8 @@ func newAmnesia(t *testing.T, rng *rand.Rand) *diskLossRound {
 
 func (a *diskLossRound) run(t *testing.T, mode vfs.CrashMode, seed uint64) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
-	acked := func(n int, why string) {
-		for rule, w := range a.writers {
-			require.NoError(t, w.WaitAcked(ctx, n), "%s: %s", rule, why)
-		}
-	}
-	acked(100, "all three are there")
+	ctx := e2e.Context(t, 3*time.Minute)
+	a.writers.AwaitAcked(ctx, t, 100)
 
 	// The first node lacks everything that is acknowledged from here on.
 	require.NoError(t, a.first.Pause())
@@ -95,7 +81,7 @@ func (a *diskLossRound) run(t *testing.T, mode vfs.CrashMode, seed uint64) {
 			return int(v.Leader) != a.first.ID && v.Leader >= 0 && !slices.Contains(v.ISR, int32(a.first.ID))
 		})
 	}
-	acked(200, "two of three go on")
+	a.writers.AwaitAcked(ctx, t, 200)
 
 	_, err := a.amnesiac.LosePower(mode, seed)
 	require.NoError(t, err)
@@ -134,13 +120,13 @@ func (a *diskLossRound) run(t *testing.T, mode vfs.CrashMode, seed uint64) {
 		e2e.AwaitPartitions(t, a.holder, rule, 20*time.Second, "led again", func(v client.Partition) bool { return v.Leader >= 0 })
 	}
 	a.ledAgain = time.Since(began)
-	acked(100, "all three are back")
+	a.writers.AwaitAcked(ctx, t, 100)
 	for _, rule := range bothRules {
 		a.c.AwaitInSync(rule)
 		a.c.AwaitCertified(rule)
 	}
 	a.certified = time.Since(began)
-	acked(100, fmt.Sprintf("node %d is certified", a.amnesiac.ID))
+	a.writers.AwaitAcked(ctx, t, 100)
 }
 
 // untrusted returns the nodes with an untrusted replica of a topic, in the image of a node.

@@ -119,12 +119,11 @@ func reconfigure(t *testing.T, n *harness.Node, pairs ...string) {
 		defer cancel()
 		require.NoError(t, n.WaitReady(ctx))
 	}
-	original, err := os.ReadFile(n.ConfigFile())
-	require.NoError(t, err)
-	changed := strings.NewReplacer(pairs...).Replace(string(original))
-	require.NotEqual(t, string(original), changed)
+	original := e2e.ReadFile(t, n.ConfigFile())
+	changed := strings.NewReplacer(pairs...).Replace(original)
+	require.NotEqual(t, original, changed)
 	restart(changed)
-	t.Cleanup(func() { restart(string(original)) })
+	t.Cleanup(func() { restart(original) })
 }
 
 // issue writes name.pem and name.key, signed by the cluster's CA.
@@ -318,10 +317,10 @@ func TestDoctorFollowsAnUpgrade(t *testing.T) {
 	c.CreateTopic("orders", 3)
 	args := []string{"-b", strings.Join(c.Bootstrap(), ",")}
 	diagnosed(t, args, 8, "", "earlier releases do not report this")
-	c.RestartAs(c.Node(1), e2e.Binary(t))
+	e2e.RestartAs(t, c.Node(1), e2e.Binary(t))
 	diagnosed(t, args, 10, "versions-differ", "on node 1")
-	c.RestartAs(c.Node(2), e2e.Binary(t))
-	c.RestartAs(c.Node(3), e2e.Binary(t))
+	e2e.RestartAs(t, c.Node(2), e2e.Binary(t))
+	e2e.RestartAs(t, c.Node(3), e2e.Binary(t))
 	diagnosed(t, args, 10, "upgrade-pending", "cordwood cluster upgrade")
 	c.CLI("cluster", "upgrade").RequireExit(0)
 	diagnosed(t, args, 0, "", `"ok"`)

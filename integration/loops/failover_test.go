@@ -14,6 +14,7 @@ import (
 
 	"cordwood/integration/harness"
 	"cordwood/integration/internal/e2e"
+	"cordwood/integration/internal/wait"
 	"cordwood/integration/torture/workload"
 	"cordwood/transport/client"
 )
@@ -82,9 +83,7 @@ func (f *failover) writer(t *testing.T, c *e2e.Cluster) *workload.Writer {
 // acked waits until some more records are acknowledged.
 func acked(t *testing.T, w *workload.Writer) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
-	require.NoError(t, w.WaitAcked(ctx, 100))
+	require.NoError(t, w.WaitAcked(e2e.Context(t, 30*time.Second), 100))
 }
 
 // candidate returns the node to fail, starting the search at partition p. It first waits until the preferred replicas lead, so
@@ -150,10 +149,7 @@ func armed(t *testing.T, c *e2e.Cluster, kind string, p int) (f *failover) {
 func newFailover(t *testing.T, c *e2e.Cluster, victim *harness.Node) *failover {
 	t.Helper()
 	f := &failover{victim: victim, led: map[int]int{}, all: map[int]int{}}
-	for _, n := range c.Nodes {
-		if n == victim {
-			continue
-		}
+	for _, n := range c.Others(victim) {
 		conn, err := client.Open(n.External)
 		require.NoError(t, err)
 		f.observers = append(f.observers, &observer{n, conn})
@@ -191,28 +187,17 @@ func (e *observer) fetchView(ctx context.Context) ([]client.Partition, error) {
 // await returns when every observer sees the victim replaced.
 func (f *failover) await(t *testing.T) {
 	t.Helper()
-	deadline := time.NewTimer(20 * time.Second)
-	defer deadline.Stop()
-	tick := time.NewTicker(pollInterval)
-	defer tick.Stop()
 	waiting := f.observers
-	for {
-		for len(waiting) > 0 {
+	err := wait.For(t.Context(), 20*time.Second, pollInterval, func() error {
+		for ; len(waiting) > 0; waiting = waiting[1:] {
 			seen, err := waiting[0].fetchView(t.Context())
 			if err != nil || !f.replaced(seen) {
-				break
+				return e2e.Check(false, waiting[0].node.ID, seen, err)
 			}
-			waiting = waiting[1:]
 		}
-		if len(waiting) == 0 {
-			return
-		}
-		select {
-		case <-deadline.C:
-			require.FailNow(t, "not replaced within 20 s", "node %d still waits for node %d to be replaced", waiting[0].node.ID, f.victim.ID)
-		case <-tick.C:
-		}
-	}
+		return nil
+	})
+	require.NoError(t, err, "node %d is replaced", f.victim.ID)
 }
 
 // awaitRejoined returns when a victim that was cut off knows that it was replaced. Until then it redirects clients and shows a stale ISR.

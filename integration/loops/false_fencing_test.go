@@ -17,6 +17,7 @@ import (
 	"cordwood/cluster/logmsg"
 	"cordwood/integration/harness"
 	"cordwood/integration/internal/e2e"
+	"cordwood/integration/internal/wait"
 	"cordwood/logstore/vfs"
 	"cordwood/transport/client"
 )
@@ -37,7 +38,7 @@ func TestLeaderFencedByMistakeLeadsAgain(t *testing.T) {
 		if round%2 == 1 {
 			mode, how = vfs.CrashTear, "torn"
 		}
-		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+		ctx := e2e.Context(t, 3*time.Minute)
 		c := e2e.Start(t, 3, harness.Options{ClusterSettings: []string{shortSession}})
 		c.CreateTopic("loop", 1, "commit.rule=quorum")
 		c.AwaitInSync("loop")
@@ -57,11 +58,10 @@ func TestLeaderFencedByMistakeLeadsAgain(t *testing.T) {
 		}
 		v := c.StopAndVerify("loop", w)
 		table.Add(round, leader.ID, "all", how, "", "", "", v.Acknowledged, v.Lost, v.Verdict)
-		require.Equal(t, "ok", v.Verdict, "%+v", v)
+		v.RequireOK(t)
 		lines := c.LogsSince(mark)
 		require.Empty(t, e2e.Events(lines, "DataLossPossible"))
 		require.Empty(t, e2e.Events(lines, "PartitionOfflineUnsafe"), "its last leader has everything")
-		cancel()
 		require.NoError(t, c.Close())
 	}
 	t.Logf("leads again after a mistaken fence: %s", Spread(all))
@@ -82,12 +82,7 @@ func (s *falseFencingRound) run(t *testing.T, ctx context.Context, mode vfs.Cras
 	require.NoError(t, err)
 	require.Equal(t, s.leader.ID, int(before[0].Leader))
 	s.from = int(before[0].LeaderEpoch)
-	var followers []*harness.Node
-	for _, n := range s.c.Nodes {
-		if n != s.leader {
-			followers = append(followers, n)
-		}
-	}
+	followers := s.c.Others(s.leader)
 	// Pause the leader before the followers are back, or it would certify them within milliseconds.
 	for _, n := range followers {
 		_, err := n.LosePower(mode, seed)
@@ -128,12 +123,11 @@ func TestKillsDuringRegistrationKeepTrust(t *testing.T) {
 		c.AwaitInSync(k.name())
 	}
 	for round := range e2e.Rounds(1) {
-		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+		ctx := e2e.Context(t, 3*time.Minute)
 		for _, k := range commitKinds {
 			w := c.StartWriter(k.name(), fmt.Sprintf("r%d-%s", round, k.name()), 300)
 			require.NoError(t, w.WaitAcked(ctx, 50+rng.IntN(100)))
-			require.NoError(t, w.Stop(30*time.Second))
-			require.Empty(t, w.Errors())
+			e2e.StopWriter(t, w, 30*time.Second)
 			files[k.name()] = append(files[k.name()], w.File)
 		}
 		mark := c.MarkLogs()
@@ -167,7 +161,6 @@ func TestKillsDuringRegistrationKeepTrust(t *testing.T) {
 		}
 		table.Add(round, len(commitKinds), kills*len(c.Nodes), early, late, took, acked, lost, verdict)
 		require.Equal(t, "ok", verdict)
-		cancel()
 	}
 }
 
@@ -206,19 +199,10 @@ func killAroundRegistration(t *testing.T, c *e2e.Cluster, rng *rand.Rand) (early
 // killAfter kills a node some time after a message appears in its log. A node without a majority may never log it, so after 2 s
 // it is killed anyway.
 func killAfter(n *harness.Node, from int64, msg string, delay time.Duration) error {
-	tick, timeout := time.NewTicker(2*time.Millisecond), time.NewTimer(2*time.Second)
-	defer tick.Stop()
-	defer timeout.Stop()
-	for !lineAfter(n, from, msg) {
-		select {
-		case <-timeout.C:
-			return n.Kill()
-		case <-tick.C:
-		}
+	logged := func() error { return e2e.Check(lineAfter(n, from, msg), "no such line") }
+	if wait.For(context.Background(), 2*time.Second, 2*time.Millisecond, logged) == nil {
+		<-time.After(delay)
 	}
-	moment := time.NewTimer(delay)
-	defer moment.Stop()
-	<-moment.C
 	return n.Kill()
 }
 

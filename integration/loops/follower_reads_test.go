@@ -3,7 +3,6 @@
 package loops
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"strconv"
@@ -31,8 +30,7 @@ type rackConsumer struct {
 // roundTrip produces the next value, and checks that it is all that the consumer gets.
 func (r *rackConsumer) roundTrip() {
 	r.t.Helper()
-	ctx, cancel := context.WithTimeout(r.t.Context(), time.Minute)
-	defer cancel()
+	ctx := e2e.Context(r.t, time.Minute)
 	want := strconv.Itoa(r.next)
 	r.next++
 	require.NoError(r.t, r.client.ProduceSync(ctx, &kgo.Record{Topic: r.topic, Value: []byte(want)}).FirstErr())
@@ -60,7 +58,7 @@ func TestConsumersReadFromTheirRack(t *testing.T) {
 		followers = slices.DeleteFunc(followers, func(n *harness.Node) bool { return n == leader })
 	}
 	near := followers[0]
-	others := slices.DeleteFunc(slices.Clone(c.Nodes), func(n *harness.Node) bool { return n == near })
+	others := c.Others(near)
 	var consumers []*rackConsumer
 	for _, rule := range bothRules {
 		client := e2e.At(t, others[0].External).Client(kgo.ConsumeTopics(rule), kgo.Rack(rackOf(near.ID)))

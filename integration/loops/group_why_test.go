@@ -4,7 +4,6 @@ package loops
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"net"
@@ -105,8 +104,9 @@ func (p *app) die() {
 // why is empty if there is no such group yet.
 func why(t *testing.T, c *e2e.Cluster, name string) (w client.Why) {
 	t.Helper()
-	if out := c.CLI("group", "why", name, "-o", "json").RequireExit(0, 4).Stdout; out != "" {
-		require.NoError(t, json.Unmarshal([]byte(out), &w), out)
+	result := c.CLI("group", "why", name, "-o", "json").RequireExit(0, 4)
+	if result.Stdout != "" {
+		result.DecodeJSON(&w)
 	}
 	return w
 }

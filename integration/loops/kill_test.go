@@ -3,7 +3,6 @@
 package loops
 
 import (
-	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -26,7 +25,7 @@ func TestKilledNodesLoseNothingAcknowledged(t *testing.T) {
 		rule := bothRules[round%len(bothRules)]
 		c.CreateTopic("loop", 3, "commit.rule="+rule)
 		w := c.StartWriter("loop", fmt.Sprintf("r%d", round), 500)
-		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
+		ctx := e2e.Context(t, 3*time.Minute)
 		require.NoError(t, w.WaitAcked(ctx, 100))
 		for _, kind := range []string{"leader", "follower", "controller", "all"} {
 			c.AwaitInSync("loop")
@@ -45,14 +44,12 @@ func TestKilledNodesLoseNothingAcknowledged(t *testing.T) {
 			gaps[kind] = append(gaps[kind], g)
 			v := c.Verify("loop", e2e.AckedSoFar(t, w))
 			table.Add(round, rule, kind, ids(victims), g, v.Acknowledged, v.Lost, v.Duplicated, v.Reordered, v.Verdict)
-			require.Equal(t, "ok", v.Verdict, "%+v", v)
+			v.RequireOK(t)
 		}
-		require.NoError(t, w.Stop(60*time.Second))
-		require.Empty(t, w.Errors())
+		e2e.StopWriter(t, w, 60*time.Second)
 		v := c.Verify("loop", w.File)
-		require.Equal(t, "ok", v.Verdict, "%+v", v)
+		v.RequireOK(t)
 		require.Equal(t, w.Acked(), v.Acknowledged)
-		cancel()
 		require.NoError(t, c.Close())
 	}
 	for _, kind := range []string{"leader", "follower", "controller", "all"} {

@@ -3,7 +3,6 @@
 package loops
 
 import (
-	"context"
 	"fmt"
 	"net"
 	"testing"
@@ -50,9 +49,7 @@ func TestProducerStateLimitWarnsThenDelaysUntilStatesExpire(t *testing.T) {
 	c.CreateTopic("t", 1)
 	producer := func() *kgo.Client { return c.ManualClient(kgo.DefaultProduceTopic("t")) }
 	produce := func(cl *kgo.Client) (int64, error) {
-		ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-		defer cancel()
-		r, err := cl.ProduceSync(ctx, &kgo.Record{Value: []byte("v")}).First()
+		r, err := cl.ProduceSync(e2e.Context(t, time.Minute), &kgo.Record{Value: []byte("v")}).First()
 		return r.Offset, err
 	}
 	var known *kgo.Client

@@ -85,7 +85,7 @@ func TestCrowdAtEveryLimitLeavesCapacity(t *testing.T) {
 				fmt.Sprintf("%.1f", p99Ratio(visitsBefore, visits)), failed, replaced, verdict)
 		}
 		v := c.StopAndVerify("normal", w)
-		require.Equal(t, "ok", v.Verdict, "%+v", v)
+		v.RequireOK(t)
 		require.Empty(t, e2e.Events(c.LogsSince(mark), "BrokerFenced"))
 		require.NoError(t, c.Close())
 	}

@@ -37,8 +37,7 @@ func TestLiveChangesUnderFaultsLoseNothing(t *testing.T) {
 		"duplicated", "reordered", "verdict")
 	took := map[string][]time.Duration{}
 	for round := range e2e.Rounds(2) {
-		ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-		l := newLive(t, ctx, round)
+		l := newLive(t, e2e.Context(t, 5*time.Minute), round)
 		for _, change := range l.changes(rng) {
 			s := l.step(t, rng, change)
 			took[change.what] = append(took[change.what], s.took)
@@ -46,13 +45,12 @@ func TestLiveChangesUnderFaultsLoseNothing(t *testing.T) {
 		}
 		v := l.c.StopAndVerify("loop", l.w)
 		table.Add(round, "all", "", "", "", "", "", v.Acknowledged, v.Lost, v.Duplicated, v.Reordered, v.Verdict)
-		require.Equal(t, "ok", v.Verdict, "%+v", v)
+		v.RequireOK(t)
 		require.Equal(t, l.w.Acked(), v.Acknowledged)
 		lines := l.c.LogsSince(l.mark)
 		require.Empty(t, e2e.Events(lines, "DataLossPossible"))
 		require.Empty(t, e2e.Events(lines, "PartitionOfflineUnsafe"))
 		require.Zero(t, l.c.MetricSum("cordwood_replicas_quarantined"))
-		cancel()
 		require.NoError(t, l.c.Close())
 	}
 	for _, what := range slices.Sorted(maps.Keys(took)) {

@@ -32,8 +32,7 @@ func TestLostMajorityIsExplained(t *testing.T) {
 		n := c.Node(i.Controller)
 		require.NotNil(t, n)
 		require.NoError(t, n.Stop(30*time.Second))
-		require.NoError(t, n.Start())
-		require.NoError(t, n.WaitReady(t.Context()))
+		e2e.StartNode(t, n)
 		c.AwaitInSync("orders")
 	}
 	mark := c.MarkLogs()
@@ -108,7 +107,5 @@ func compare(t *testing.T, file, got string) {
 		require.NoError(t, os.MkdirAll("testdata", 0o755))
 		require.NoError(t, os.WriteFile(path, []byte(got), 0o644))
 	}
-	want, err := os.ReadFile(path)
-	require.NoError(t, err)
-	require.Equal(t, string(want), got)
+	require.Equal(t, e2e.ReadFile(t, path), got)
 }

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
 )
 
 var update = flag.Bool("update", false, "write what the commands print into the pages and golden files that show it")
@@ -18,6 +19,28 @@ var update = flag.Bool("update", false, "write what the commands print into the 
 var bothRules = []string{"isr", "quorum"}
 
 const shortSession = "session_timeout: 2s" // so that a paused node is fenced soon
+
+// writeUnderBothRules creates a topic of three partitions for each commit rule, and starts a writer to it.
+func writeUnderBothRules(c *e2e.Cluster, configs ...string) e2e.Writers {
+	writers := e2e.Writers{}
+	for _, rule := range bothRules {
+		c.CreateTopic(rule, 3, append(configs, "commit.rule="+rule)...)
+		c.AwaitInSync(rule)
+		writers[rule] = c.StartWriter(rule, rule, 200)
+	}
+	return writers
+}
+
+// writeToReplicas is writeUnderBothRules with an assignment of replicas.
+func writeToReplicas(c *e2e.Cluster, assignment ...[]int32) e2e.Writers {
+	writers := e2e.Writers{}
+	for _, rule := range bothRules {
+		c.CreateTopicOn(rule, assignment, "commit.rule="+rule)
+		c.AwaitInSync(rule)
+		writers[rule] = c.StartWriter(rule, rule, 200)
+	}
+	return writers
+}
 
 // resultTable returns a table that is printed when the test ends.
 func resultTable(t *testing.T, head ...string) *Table {

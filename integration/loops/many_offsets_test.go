@@ -55,8 +55,7 @@ func TestKilledCoordinatorOfManyOffsets(t *testing.T) {
 				first, all, again := m.kill(t, victim)
 				table.Add(len(m.groups)*offsetsPerGroup, x.where, round+1, first, all, again)
 				require.Less(t, all, offsetLoadTimeout)
-				require.NoError(t, victim.Start())
-				require.NoError(t, victim.WaitReady(t.Context()))
+				e2e.StartNode(t, victim)
 			}
 			for i := range m.groups {
 				e2e.Await(t, offsetLoadTimeout, "the offsets of "+m.groups[i], func() error {

@@ -3,7 +3,6 @@
 package loops
 
 import (
-	"context"
 	"slices"
 	"strings"
 	"testing"
@@ -20,8 +19,7 @@ import (
 // TestSkewWarningAndTopicMetrics writes to partitions that one node leads, and reads them in responses that end inside a batch.
 func TestSkewWarningAndTopicMetrics(t *testing.T) {
 	e2e.Parallel(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
+	ctx := e2e.Context(t, 2*time.Minute)
 	c := e2e.Start(t, 3, harness.Options{})
 	c.CreateTopicOn("orders", slices.Repeat([][]int32{{1, 2, 3}}, 4))
 	e2e.Await(t, time.Minute, "a warning, and exit code 0", func() error {

@@ -3,8 +3,6 @@
 package loops
 
 import (
-	"context"
-	"encoding/json"
 	"strings"
 	"testing"
 	"time"
@@ -21,13 +19,12 @@ import (
 func reasonsOf(t *testing.T, c *e2e.Cluster) map[string]client.Reason {
 	t.Helper()
 	var h client.Health
-	out := c.CLI("health", "-o", "json").RequireExit(0, 10).Stdout
-	require.NoError(t, json.Unmarshal([]byte(out), &h), out)
+	c.CLI("health", "-o", "json").RequireExit(0, 10).DecodeJSON(&h)
 	reasons := map[string]client.Reason{}
 	for _, r := range h.Reasons {
 		reasons[r.Kind] = r
 	}
-	require.Equal(t, h.Healthy, len(reasons) == 0, out)
+	require.Equal(t, h.Healthy, len(reasons) == 0, "%+v", h)
 	return reasons
 }
 
@@ -59,26 +56,20 @@ func TestHealthNamesNodeWithFullDisk(t *testing.T) {
 	require.NoError(t, vfs.WriteRules(bad.DataDir()))
 	require.NoError(t, vfs.WriteClock(bad.DataDir(), 0))
 	awaitHealthy(60 * time.Second)
-	require.Equal(t, "ok", c.StopAndVerify("orders", w).Verdict)
+	c.StopAndVerify("orders", w).RequireOK(t)
 }
 
 // TestStoppingDrainedNodeFailsNoWrite drains the preferred leader of partitions of each rule. It must lead nothing for longer than the
 // controller waits before it gives leaderships back, stay in sync, and then stop without a single error in a produce response.
 func TestStoppingDrainedNodeFailsNoWrite(t *testing.T) {
 	e2e.Parallel(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 4*time.Minute)
-	defer cancel()
+	ctx := e2e.Context(t, 4*time.Minute)
 	c := e2e.Start(t, 3, harness.Options{})
-	names, node := []string{"i", "q"}, c.Node(1)
-	for name, rule := range map[string]string{"i": "isr", "q": "quorum"} {
-		c.CreateTopicOn(name, [][]int32{{1, 2, 3}, {1, 3, 2}, {2, 1, 3}}, "commit.rule="+rule)
-		c.AwaitInSync(name)
-	}
-	i, q := c.StartWriter("i", "a", 200), c.StartWriter("q", "a", 200)
-	require.NoError(t, i.WaitAcked(ctx, 200))
-	require.NoError(t, q.WaitAcked(ctx, 200))
+	node := c.Node(1)
+	writers := writeToReplicas(c, []int32{1, 2, 3}, []int32{1, 3, 2}, []int32{2, 1, 3})
+	writers.AwaitAcked(ctx, t, 200)
 	led := func(by *harness.Node, is func(leader int) bool) {
-		for _, name := range names {
+		for _, name := range bothRules {
 			e2e.AwaitPartitions(t, by, name, 30*time.Second, "the leaders", func(v client.Partition) bool { return is(int(v.Leader)) })
 		}
 	}
@@ -86,12 +77,11 @@ func TestStoppingDrainedNodeFailsNoWrite(t *testing.T) {
 
 	t.Log(c.CLI("node", "drain", "1").RequireExit(0).Stdout)
 	led(c.Node(3), byOthers)
-	require.NoError(t, i.WaitAcked(ctx, 200)) // producers know the new leaders
-	require.NoError(t, q.WaitAcked(ctx, 200))
+	writers.AwaitAcked(ctx, t, 200) // producers know the new leaders
 	before := produceErrors(t, c.Nodes...)
 	for began := time.Now(); time.Since(began) < 12*time.Second; { // two rounds of preferred leaders
-		require.NoError(t, i.WaitAcked(ctx, 100))
-		for _, name := range names {
+		require.NoError(t, writers["isr"].WaitAcked(ctx, 100))
+		for _, name := range bothRules {
 			all, err := e2e.FetchPartitions(ctx, c.Node(3), name)
 			require.NoError(t, err)
 			for _, p := range all {
@@ -103,25 +93,24 @@ func TestStoppingDrainedNodeFailsNoWrite(t *testing.T) {
 
 	before = produceErrors(t, c.Node(2), c.Node(3))
 	require.NoError(t, node.Stop(30*time.Second))
-	require.NoError(t, i.WaitAcked(ctx, 200))
-	require.NoError(t, q.WaitAcked(ctx, 200))
+	writers.AwaitAcked(ctx, t, 200)
 	require.Equal(t, before, produceErrors(t, c.Node(2), c.Node(3)))
 
-	require.NoError(t, node.Start())
-	require.NoError(t, node.WaitReady(ctx))
+	e2e.StartNode(t, node)
 	preferred := func(v client.Partition) bool { return v.Leader == v.Replicas[0] }
-	for _, name := range names {
+	for _, name := range bothRules {
 		e2e.AwaitPartitions(t, c.Node(3), name, 60*time.Second, "preferred leaders after a restart", preferred)
 		c.AwaitInSync(name)
 	}
 	c.CLI("node", "drain", "1").RequireExit(0)
 	led(c.Node(3), byOthers)
 	c.CLI("node", "drain", "1", "--cancel").RequireExit(0)
-	for _, name := range names {
+	for _, name := range bothRules {
 		e2e.AwaitPartitions(t, c.Node(3), name, 60*time.Second, "preferred leaders after a cancelled drain", preferred)
 	}
-	require.Equal(t, "ok", c.StopAndVerify("i", i).Verdict)
-	require.Equal(t, "ok", c.StopAndVerify("q", q).Verdict)
+	for rule, w := range writers {
+		c.StopAndVerify(rule, w).RequireOK(t)
+	}
 }
 
 // produceErrors returns the errors that nodes have returned to producers, by series.

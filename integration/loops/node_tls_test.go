@@ -129,8 +129,7 @@ func TestRunningClusterMovesToTLS(t *testing.T) {
 	require.Equal(t, []string{"listener"}, portsOpenToClients(t, c.Nodes[0], plain), "the secret guards the raft port")
 
 	table := resultTable(t, "step", "node", "restarted in", "acknowledged", "read")
-	ctx, cancel := context.WithTimeout(t.Context(), 5*time.Minute)
-	defer cancel()
+	ctx := e2e.Context(t, 5*time.Minute)
 	write := func(tag string, seeds []string, opts ...kgo.Opt) *workload.Writer {
 		return c.StartWriterWith(workload.WriterOptions{Seeds: seeds, Topic: "loop", Tag: tag, Rate: 300, Client: opts})
 	}
@@ -141,8 +140,7 @@ func TestRunningClusterMovesToTLS(t *testing.T) {
 			require.NoError(t, n.Stop(30*time.Second))
 			configure(t, n, base[n.ID], leave, fmt.Sprintf("  tls: { cert_file: %s, key_file: %s, ca_file: %s, mode: %s }\n",
 				file("node.pem"), file("node.key"), file("ca.pem"), mode))
-			require.NoError(t, n.Start())
-			require.NoError(t, n.WaitReady(ctx))
+			e2e.StartNode(t, n)
 			took := time.Since(began)
 			require.NoError(t, w.WaitAcked(ctx, 100))
 			table.Add(step, n.ID, took.Round(time.Millisecond), w.Acked(), a.has(t, w.Tag))
@@ -161,8 +159,7 @@ func TestRunningClusterMovesToTLS(t *testing.T) {
 	seeds := c.BootstrapOf("secure")
 	moved, b := write("secure", seeds, login...), startApplication(t, "loop", append(login, kgo.SeedBrokers(seeds...))...)
 	require.NoError(t, moved.WaitAcked(ctx, 100))
-	require.NoError(t, w.Stop(30*time.Second))
-	require.Empty(t, w.Errors())
+	e2e.StopWriter(t, w, 30*time.Second)
 
 	roll("prefer", moved, b, nil, "prefer")
 	roll("require", moved, b, nil, "require")
@@ -173,10 +170,9 @@ func TestRunningClusterMovesToTLS(t *testing.T) {
 	require.Equal(t, w.Acked(), a.has(t, "plain"))
 	commandsLogIn(t, c, dir)
 	roll("no plain listener", moved, b, []string{"external"}, "require")
-	require.NoError(t, moved.Stop(30*time.Second))
-	require.Empty(t, moved.Errors())
+	e2e.StopWriter(t, moved, 30*time.Second)
 	v := c.Verify("loop", w.File, moved.File)
-	require.Equal(t, "ok", v.Verdict, "%+v", v)
+	v.RequireOK(t)
 	e2e.Await(t, 20*time.Second, "the consumer has read everything", func() error {
 		read := b.has(t, "secure")
 		return e2e.Check(read == moved.Acked(), read)

@@ -76,7 +76,7 @@ func TestCrowdTakesNothingFromOthers(t *testing.T) {
 				fmt.Sprintf("%.0f MB", memory/1e6), verdict)
 		}
 		v := c.StopAndVerify("normal", w)
-		require.Equal(t, "ok", v.Verdict, "%+v", v)
+		v.RequireOK(t)
 		read.stop(t, w.Acked())
 		require.Empty(t, e2e.Events(c.LogsSince(mark), "BrokerFenced"))
 		require.NoError(t, c.Close())

@@ -12,13 +12,13 @@ import (
 	"regexp"
 	"slices"
 	"strings"
-	"syscall"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"cordwood/integration/internal/e2e"
+	"cordwood/integration/internal/proc"
 )
 
 // Kinds of code blocks that are run, by the word after the three backquotes.
@@ -34,9 +34,7 @@ type page struct {
 }
 
 func readPage(t *testing.T, path string) *page {
-	b, err := os.ReadFile(path)
-	require.NoError(t, err)
-	return &page{path, strings.Split(strings.TrimSuffix(string(b), "\n"), "\n")}
+	return &page{path, strings.Split(strings.TrimSuffix(e2e.ReadFile(t, path), "\n"), "\n")}
 }
 
 // run runs every command of the page's blocks and compares what it prints, without numbers, ids and the width of columns. A line with …
@@ -139,20 +137,15 @@ type interactiveProcess struct {
 // startInteractive starts a program in its own process group. It ends with the test.
 func startInteractive(t *testing.T, dir string, env []string, prompt string, command ...string) *interactiveProcess {
 	cmd := exec.Command(command[0], command[1:]...)
-	cmd.Dir, cmd.Env, cmd.SysProcAttr = dir, append(os.Environ(), env...), &syscall.SysProcAttr{Setpgid: true}
+	cmd.Dir, cmd.Env = dir, append(os.Environ(), env...)
 	in, err := cmd.StdinPipe()
 	require.NoError(t, err)
-	r, w, err := os.Pipe()
+	process, r, err := proc.StartPiped(cmd)
 	require.NoError(t, err)
-	cmd.Stdout, cmd.Stderr = w, w
-	require.NoError(t, cmd.Start())
-	require.NoError(t, w.Close())
 	t.Cleanup(func() {
 		_ = in.Close() // the demo ends its nodes and removes their data
-		end := time.AfterFunc(20*time.Second, func() { _ = syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) })
-		_, _ = io.Copy(io.Discard, r)
-		_ = cmd.Wait()
-		end.Stop()
+		go func() { _, _ = io.Copy(io.Discard, r) }()
+		_ = process.Wait(20 * time.Second) // and then kills it
 		_ = r.Close()
 	})
 	require.NoError(t, r.SetReadDeadline(time.Now().Add(3*time.Minute)))

@@ -19,9 +19,9 @@ import (
 
 	"cordwood/integration/harness"
 	"cordwood/integration/internal/e2e"
+	"cordwood/integration/internal/wait"
 	"cordwood/integration/torture/nemesis"
 	"cordwood/integration/torture/workload"
-	"cordwood/transport/client"
 )
 
 var (
@@ -174,12 +174,10 @@ func arrangePartialCase(t *testing.T, c partialCase) *partialRun {
 		r := startPartialRun(t, c)
 		controller := r.view(t).Controller
 		r.assignRoles(controller)
-		r.createTopics(t)
-		r.startWriters(t)
+		r.createTopics()
+		r.startWriters()
 		for _, w := range r.writers {
-			ctx, cancel := context.WithTimeout(t.Context(), recoveryLimit)
-			err := w.WaitAcked(ctx, max(0, writeRate-w.Acked()))
-			cancel()
+			err := w.WaitAcked(e2e.Context(t, recoveryLimit), max(0, writeRate-w.Acked()))
 			require.NoError(t, err)
 		}
 		if c.idle {
@@ -234,24 +232,18 @@ func (r *partialRun) assignRoles(controller int) {
 	}
 }
 
-func (r *partialRun) createTopics(t *testing.T) {
+func (r *partialRun) createTopics() {
 	var assignment [][]int32
 	for _, id := range r.leaders {
 		assignment = append(assignment, []int32{int32(id), int32(nextNode(id)), int32(nextNode(nextNode(id)))})
 	}
-	c, err := client.Connect(t.Context(), client.Options{Seeds: r.cluster.Bootstrap(), Timeout: recoveryLimit})
-	require.NoError(t, err)
-	defer c.Close()
 	for _, rule := range bothRules {
-		created, err := c.CreateTopics(t.Context(), []client.NewTopic{{Name: rule, Partitions: -1, Replication: -1, Assignment: assignment,
-			Settings: []client.Setting{{Name: "commit.rule", Value: rule}}}}, client.ChangeOptions{})
-		require.NoError(t, err)
-		require.NoError(t, created[0].Err)
+		r.cluster.CreateTopicOn(rule, assignment, "commit.rule="+rule)
 	}
 }
 
 // startWriters gives every partition a client of its own, so that one partition cannot hide or cause the stall of another.
-func (r *partialRun) startWriters(t *testing.T) {
+func (r *partialRun) startWriters() {
 	for _, rule := range bothRules {
 		for partition := range int32(len(r.leaders)) {
 			tag := fmt.Sprintf("%s%d", rule, len(r.ackFiles[rule]))
@@ -290,7 +282,7 @@ func (r *partialRun) holdFault(t *testing.T) (outcomes []ruleOutcome) {
 	if r.idle {
 		writing.from = injected.Add(idleDuration)
 		require.NoError(t, harness.Sleep(t.Context(), time.Until(writing.from)))
-		r.startWriters(t)
+		r.startWriters()
 	}
 	require.NoError(t, harness.Sleep(t.Context(), time.Until(injected.Add(faultDuration))))
 	writing.to = time.Now()
@@ -319,8 +311,7 @@ func (r *partialRun) holdFault(t *testing.T) (outcomes []ruleOutcome) {
 
 // checkRecovery checks that every partition accepts writes again, the cluster is healthy and no acknowledged record is lost.
 func (r *partialRun) checkRecovery(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), recoveryLimit)
-	defer cancel()
+	ctx := e2e.Context(t, recoveryLimit)
 	var waiting sync.WaitGroup
 	for _, w := range r.writers {
 		waiting.Go(func() { assert.NoError(t, w.WaitAcked(ctx, 1), "writer %s after the fault", w.Tag) })
@@ -336,11 +327,8 @@ func (r *partialRun) checkRecovery(t *testing.T) {
 }
 
 func (r *partialRun) awaitHealthy(t *testing.T) {
-	ctx, cancel := context.WithTimeout(t.Context(), recoveryLimit)
-	defer cancel()
-	last := healthSample{}
-	for !last.healthy() {
-		require.NoError(t, harness.Sleep(ctx, 250*time.Millisecond), "the cluster did not become healthy: %s", last.details())
-		last = checkHealth(t.Context(), r.cluster)
-	}
+	require.NoError(t, wait.For(t.Context(), recoveryLimit, 250*time.Millisecond, func() error {
+		sample := checkHealth(t.Context(), r.cluster)
+		return e2e.Check(sample.healthy(), sample.details())
+	}), "the cluster is healthy")
 }

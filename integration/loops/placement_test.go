@@ -36,10 +36,9 @@ func TestPlacementObeysLimits(t *testing.T) {
 	tight := c.Node(3)
 	free, _, err := vfs.OS{}.Usage(tight.Dir)
 	require.NoError(t, err)
-	config, err := os.ReadFile(tight.ConfigFile())
-	require.NoError(t, err)
+	config := e2e.ReadFile(t, tight.ConfigFile())
 	stop := fmt.Sprintf("storage: { disk_stop: %dMiB,", free*2/3>>20) // it accepts writes, but has no room for copies
-	require.NoError(t, os.WriteFile(tight.ConfigFile(), []byte(strings.Replace(string(config), "storage: {", stop, 1)), 0o644))
+	require.NoError(t, os.WriteFile(tight.ConfigFile(), []byte(strings.Replace(config, "storage: {", stop, 1)), 0o644))
 	require.NoError(t, c.Start())
 	allAlive(t, c)
 

@@ -3,7 +3,6 @@
 package loops
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"testing"
@@ -14,7 +13,6 @@ import (
 	"cordwood/cluster/logmsg"
 	"cordwood/integration/harness"
 	"cordwood/integration/internal/e2e"
-	"cordwood/integration/torture/workload"
 	"cordwood/logstore/vfs"
 	"cordwood/transport/client"
 )
@@ -55,8 +53,8 @@ func TestPowerLossEverywhereKeepsWhatIsOnDisk(t *testing.T) {
 type powerCut struct {
 	c      *e2e.Cluster
 	mark   e2e.LogMark
-	before map[string]*workload.Writer // by topic
-	after  map[string]*workload.Writer
+	before e2e.Writers // by topic
+	after  e2e.Writers
 	late   *harness.Node // comes back once the durable topics are led again; nil: all nodes together
 }
 
@@ -65,7 +63,7 @@ const cutPartitions = 2 // of each topic
 func newPowerCut(t *testing.T, rng *rand.Rand, staged bool) *powerCut {
 	t.Helper()
 	p := &powerCut{c: e2e.Start(t, 3, harness.Options{Settings: "log: { level: debug }"}), // the level at which new leaders log
-		before: map[string]*workload.Writer{}, after: map[string]*workload.Writer{}}
+		before: e2e.Writers{}, after: e2e.Writers{}}
 	for _, k := range commitKinds {
 		p.c.CreateTopic(k.name(), cutPartitions, k.settings()...)
 	}
@@ -81,11 +79,8 @@ func newPowerCut(t *testing.T, rng *rand.Rand, staged bool) *powerCut {
 
 func (p *powerCut) run(t *testing.T, rng *rand.Rand) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
-	for name, w := range p.before {
-		require.NoError(t, w.WaitAcked(ctx, 100+rng.IntN(200)), name)
-	}
+	ctx := e2e.Context(t, 3*time.Minute)
+	p.before.AwaitAcked(ctx, t, 100+rng.IntN(200))
 	p.mark = p.c.MarkLogs()
 	require.NoError(t, p.c.Kill())
 	mode := vfs.CrashLose
@@ -97,9 +92,7 @@ func (p *powerCut) run(t *testing.T, rng *rand.Rand) {
 		_, err := n.LosePower(mode, seed)
 		require.NoError(t, err)
 	}
-	for _, w := range p.before {
-		_ = w.Stop(time.Millisecond) // open requests have no outcome
-	}
+	p.before.Abandon()
 	for _, n := range p.c.Nodes {
 		if n != p.late {
 			require.NoError(t, n.Start())
@@ -115,9 +108,7 @@ func (p *powerCut) run(t *testing.T, rng *rand.Rand) {
 		p.c.AwaitCertified(k.name())
 		p.after[k.name()] = p.c.StartWriter(k.name(), "after-"+k.name(), 150)
 	}
-	for name, w := range p.after {
-		require.NoError(t, w.WaitAcked(ctx, 50), name)
-	}
+	p.after.AwaitAcked(ctx, t, 50)
 	require.Zero(t, p.c.MetricSum("cordwood_replicas_quarantined"), "no replica waits for an operator")
 }
 
@@ -159,8 +150,7 @@ func (p *powerCut) checkTopic(t *testing.T, k commitKind, round int, table *Tabl
 		from[l.Partition] = l.MayBeGoneFrom
 	}
 	before, after := p.before[k.name()], p.after[k.name()]
-	require.NoError(t, after.Stop(30*time.Second))
-	require.Empty(t, after.Errors(), "the topic serves")
+	e2e.StopWriter(t, after, 30*time.Second)
 	lost := lostFrom(t, before.File, from)
 	limit := 60 * time.Second
 	if lost > 0 {

@@ -95,9 +95,7 @@ func (p *txnCounter) connect(t *testing.T, c *e2e.Cluster) {
 	p.client = c.Client(kgo.TransactionalID(p.id), kgo.MaxVersions(versions),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()), kgo.ProducerLinger(0), kgo.MetadataMinAge(50*time.Millisecond),
 		kgo.RequestRetries(600), kgo.RetryBackoffFn(func(int) time.Duration { return 100 * time.Millisecond }))
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	_, _, err := p.client.ProducerID(ctx)
+	_, _, err := p.client.ProducerID(e2e.Context(t, time.Minute))
 	require.NoError(t, err)
 }
 
@@ -169,9 +167,7 @@ func (p *txnCounter) commitOffset(ctx context.Context, n int64) error {
 // check compares the committed offset with the acknowledgements, and the partitions with the offset.
 func (p *txnCounter) check(t *testing.T, read map[counterPartition][]string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	offsets, err := kadm.NewClient(p.client).FetchOffsets(kadm.RequireStable(ctx), p.id)
+	offsets, err := kadm.NewClient(p.client).FetchOffsets(kadm.RequireStable(e2e.Context(t, time.Minute)), p.id)
 	require.NoError(t, err)
 	require.NoError(t, offsets.Error())
 	offset, _ := offsets.Lookup(bothRules[0], 0)
@@ -197,8 +193,7 @@ type counterPartition struct {
 // readCounters returns all committed values. It reads up to a sentinel in each partition, which an open transaction would hide.
 func readCounters(t *testing.T, c *e2e.Cluster) map[counterPartition][]string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
+	ctx := e2e.Context(t, time.Minute)
 	client := c.Client(kgo.ConsumeTopics(bothRules...),
 		kgo.FetchIsolationLevel(kgo.ReadCommitted()), kgo.FetchMaxWait(100*time.Millisecond), kgo.MetadataMinAge(50*time.Millisecond),
 		kgo.RecordPartitioner(kgo.ManualPartitioner()))

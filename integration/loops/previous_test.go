@@ -22,7 +22,6 @@ import (
 	"cordwood/fsm/metadata"
 	"cordwood/integration/harness"
 	"cordwood/integration/internal/e2e"
-	"cordwood/integration/torture/workload"
 	"cordwood/transport/client"
 )
 
@@ -47,12 +46,11 @@ func upgradeFrom(t *testing.T, r release) {
 	c.CreateTopic("isr", 3)
 	c.CreateTopic("quorum", 3, "commit.rule=quorum")
 	c.CreateTopicOn("moving", [][]int32{{1, 2}})
-	writers := map[string]*workload.Writer{}
+	writers := e2e.Writers{}
 	for _, name := range []string{"isr", "quorum", "moving"} {
 		writers[name] = c.StartWriter(name, "mixed", 100)
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
-	defer cancel()
+	ctx := e2e.Context(t, 10*time.Minute)
 	var member *committingMember
 	if r.level >= metadata.AccessLevel {
 		member = joinAsAlice(t, c)
@@ -71,7 +69,7 @@ func upgradeFrom(t *testing.T, r release) {
 	for _, to := range []struct{ name, binary string }{{"this", e2e.Binary(t)}, {r.commit, opt.Binary}, {"this", e2e.Binary(t)}} {
 		for _, n := range c.Nodes {
 			before := c.Info().Controller
-			c.RestartAs(n, to.binary)
+			e2e.RestartAs(t, n, to.binary)
 			progress()
 			target := []int32{int32(n.ID%3 + 1), int32((n.ID+1)%3 + 1)}
 			c.CLI("partition", "move", "moving/0", "--to", list(target)).RequireExit(0)
@@ -101,11 +99,10 @@ func upgradeFrom(t *testing.T, r release) {
 		})
 	}
 	abortThenCommit(ctx, t, c)
-	c.RestartAs(c.Nodes[0], e2e.Binary(t)) // the new level requires the secret on every raft connection
+	e2e.RestartAs(t, c.Nodes[0], e2e.Binary(t)) // the new level requires the secret on every raft connection
 	progress()
 	for name, w := range writers {
-		v := c.StopAndVerify(name, w)
-		require.Equal(t, "ok", v.Verdict, "%s: %+v", name, v)
+		c.StopAndVerify(name, w).RequireOK(t)
 	}
 }
 

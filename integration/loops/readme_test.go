@@ -21,9 +21,7 @@ import (
 // TestFirstProgramOfTheReadmeWorks runs the Go lines of the README, with the address of a node of its own.
 func TestFirstProgramOfTheReadmeWorks(t *testing.T) {
 	e2e.Parallel(t)
-	readme, err := os.ReadFile("../../README.md")
-	require.NoError(t, err)
-	_, code, ok := strings.Cut(string(readme), "```go\n")
+	_, code, ok := strings.Cut(e2e.ReadFile(t, "../../README.md"), "```go\n")
 	require.True(t, ok, "the README has a program")
 	code, _, _ = strings.Cut(code, "```")
 	c := e2e.Start(t, 1, harness.Options{Settings: "topics: { auto_create: true }"})

@@ -4,7 +4,6 @@ package loops
 
 import (
 	"bufio"
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -71,8 +70,7 @@ func (r *reboot) run(t *testing.T, rng *rand.Rand, flush string) {
 	}
 	c.CreateTopic("loop", r.partitions, settings...)
 	c.AwaitInSync("loop")
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
+	ctx := e2e.Context(t, 2*time.Minute)
 
 	before := c.StartWriter("loop", fmt.Sprintf("r%dbefore", r.round), 500)
 	require.NoError(t, before.WaitAcked(ctx, 100+rng.IntN(3000)))
@@ -89,8 +87,7 @@ func (r *reboot) run(t *testing.T, rng *rand.Rand, flush string) {
 	c.AwaitInSync("loop")
 	after := c.StartWriter("loop", fmt.Sprintf("r%dafter", r.round), 500)
 	require.NoError(t, after.WaitAcked(ctx, 200))
-	require.NoError(t, after.Stop(30*time.Second))
-	require.Empty(t, after.Errors(), "the cluster serves")
+	e2e.StopWriter(t, after, 30*time.Second)
 
 	lines := c.LogsSince(mark)
 	r.read(t, lines)

@@ -3,7 +3,6 @@
 package loops
 
 import (
-	"context"
 	"strings"
 	"testing"
 	"time"
@@ -12,23 +11,16 @@ import (
 
 	"cordwood/integration/harness"
 	"cordwood/integration/internal/e2e"
-	"cordwood/integration/torture/workload"
 )
 
 // TestClusterGoesOnWithItsLastDisk loses the disks of two nodes of three for good. The third has every record, and the blank ones wait for
 // it, until an operator tells it to go on without them. One of the old disks comes back later and must be refused.
 func TestClusterGoesOnWithItsLastDisk(t *testing.T) {
 	e2e.Parallel(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
+	ctx := e2e.Context(t, 3*time.Minute)
 	c := e2e.Start(t, 3, harness.Options{})
 	left, gone, back := c.Nodes[2], c.Nodes[0], c.Nodes[1]
-	writers := map[string]*workload.Writer{}
-	for _, rule := range bothRules {
-		c.CreateTopic(rule, 3, "commit.rule="+rule)
-		c.AwaitInSync(rule)
-		writers[rule] = c.StartWriter(rule, rule, 200)
-	}
+	writers := writeUnderBothRules(c)
 	for _, w := range writers {
 		require.NoError(t, w.WaitAcked(ctx, 300))
 		require.NoError(t, w.Stop(30*time.Second))
@@ -60,8 +52,7 @@ func TestClusterGoesOnWithItsLastDisk(t *testing.T) {
 		c.AwaitCertified(rule)
 		w := c.StartWriter(rule, "after", 200)
 		require.NoError(t, w.WaitAcked(ctx, 100))
-		v := c.StopAndVerify(rule, w, writers[rule].File)
-		require.Equal(t, "ok", v.Verdict, "%s: %+v", rule, v)
+		c.StopAndVerify(rule, w, writers[rule].File).RequireOK(t)
 	}
 
 	require.NoError(t, back.Kill())

@@ -100,8 +100,7 @@ func TestCutOffLeaderServesCommittedRecords(t *testing.T) {
 	})
 	consumer := e2e.At(t, last.External).Client(kgo.Dialer(dialOnly(last)), kgo.MetadataMinAge(100*time.Millisecond),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{"loop": {0: kgo.NewOffset().AtStart()}}))
-	ctx, cancel := context.WithTimeout(t.Context(), redirectTimeout)
-	defer cancel()
+	ctx := e2e.Context(t, redirectTimeout)
 	var got []*kgo.Record
 	for len(got) == 0 && ctx.Err() == nil {
 		got = consumer.PollFetches(ctx).Records() // fetch errors are expected while the leader hides from every client

@@ -3,7 +3,6 @@
 package loops
 
 import (
-	"context"
 	"flag"
 	"fmt"
 	"os"
@@ -34,20 +33,19 @@ func TestReleasedDataOpens(t *testing.T) {
 			if *recordRelease == r.commit {
 				recordSample(t, r, sample)
 			}
-			want, err := os.ReadFile(filepath.Join(sample, "data.txt"))
-			require.NoError(t, err)
+			want := e2e.ReadFile(t, filepath.Join(sample, "data.txt"))
 			opt := r.options(t)
 			opt.Dir = t.TempDir()
 			opt.Settings += "\ngroups: { offsets_retention: 36500d }" // the sample gets older every day
 			c := e2e.Prepare(t, 3, opt)
 			e2e.Exec(t, "tar", "-xzf", filepath.Join(sample, "data.tar.gz"), "-C", opt.Dir)
 			c.StartAll(time.Minute)
-			require.Equal(t, string(want), contents(t, c, r))
+			require.Equal(t, want, contents(t, c, r))
 
 			c.CLI("cluster", "upgrade").RequireExit(0)
 			stopNodes(t, c)
 			c.StartAll(time.Minute)
-			require.Equal(t, string(want), contents(t, c, r))
+			require.Equal(t, want, contents(t, c, r))
 			for _, name := range []string{"isr", "quorum"} {
 				acked := filepath.Join(t.TempDir(), "acked")
 				c.CLI("produce", name, "--count", "10", "--tag", "new", "--acks", "all", "--acked", acked).RequireExit(0)
@@ -73,7 +71,7 @@ func recordSample(t *testing.T, r release, sample string) {
 			run(fmt.Sprintf("produce %s --count 6 --size 40 --acks all -k k{n} --tag %s --compression %[2]s", name, codec))
 		}
 		if i < len(c.Nodes) { // several leader epochs in each log
-			c.RestartAs(c.Nodes[i], opt.Binary)
+			e2e.RestartAs(t, c.Nodes[i], opt.Binary)
 			c.AwaitInSync("isr")
 			c.AwaitCertified("quorum")
 		}
@@ -114,8 +112,7 @@ func stopNodes(t *testing.T, c *e2e.Cluster) {
 
 // contents lists everything that clients stored in the cluster, in sorted lines.
 func contents(t *testing.T, c *e2e.Cluster, r release) string {
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
+	ctx := e2e.Context(t, time.Minute)
 	admin := kadm.NewClient(c.Client())
 	defer admin.Close()
 	lines := []string{"cluster " + c.Info().ClusterID}

@@ -21,7 +21,6 @@ import (
 
 	"cordwood/integration/harness"
 	"cordwood/integration/internal/e2e"
-	"cordwood/integration/torture/workload"
 	"cordwood/transport/client"
 )
 
@@ -46,7 +45,7 @@ func TestRestoredNodeLosesNothing(t *testing.T) {
 			for _, rule := range bothRules {
 				v := r.c.Verify(rule, r.writers[rule].File)
 				table.Add(round, from, r.waited, r.ready, v.Acknowledged, v.Lost, v.Verdict)
-				require.Equal(t, "ok", v.Verdict, "%+v", v)
+				v.RequireOK(t)
 				require.Equal(t, r.writers[rule].Acked(), v.Acknowledged)
 			}
 			require.Empty(t, e2e.Events(r.c.LogsSince(r.mark), "DataLossPossible"), "nothing is lost, and nothing is said to be")
@@ -67,7 +66,7 @@ const (
 type restored struct {
 	c                    *e2e.Cluster
 	mark                 e2e.LogMark
-	writers              map[string]*workload.Writer // by rule
+	writers              e2e.Writers // by rule
 	away, copied, holder *harness.Node
 	waited, ready        time.Duration
 }
@@ -81,12 +80,7 @@ func newRestored(t *testing.T, rng *rand.Rand) *restored {
 func restoredOf(t *testing.T, c *e2e.Cluster, rng *rand.Rand) *restored {
 	t.Helper()
 	c.StartAll(30 * time.Second)
-	r := &restored{c: c, writers: map[string]*workload.Writer{}}
-	for _, rule := range bothRules {
-		r.c.CreateTopic(rule, 3, "commit.rule="+rule, "commit.durability=disk")
-		r.c.AwaitInSync(rule)
-		r.writers[rule] = r.c.StartWriter(rule, rule, 200)
-	}
+	r := &restored{c: c, writers: writeUnderBothRules(c, "commit.durability=disk")}
 	order := rng.Perm(3)
 	r.away, r.copied, r.holder = r.c.Nodes[order[0]], r.c.Nodes[order[1]], r.c.Nodes[order[2]]
 	r.mark = r.c.MarkLogs()
@@ -95,16 +89,10 @@ func restoredOf(t *testing.T, c *e2e.Cluster, rng *rand.Rand) *restored {
 
 func (r *restored) run(t *testing.T, from string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
-	acked := func(n int) {
-		for _, w := range r.writers {
-			require.NoError(t, w.WaitAcked(ctx, n))
-		}
-	}
-	acked(100)
+	ctx := e2e.Context(t, 3*time.Minute)
+	r.writers.AwaitAcked(ctx, t, 100)
 	require.NoError(t, r.away.Kill())
-	acked(100)
+	r.writers.AwaitAcked(ctx, t, 100)
 	take := copyData
 	if from == volume {
 		take = snapshot
@@ -112,19 +100,16 @@ func (r *restored) run(t *testing.T, from string) {
 	copied, age := take(t, r.copied), marksOf(t, r.copied.DataDir()).Age
 	if from == earlierProcess {
 		require.NoError(t, r.copied.Kill())
-		require.NoError(t, r.copied.Start())
-		require.NoError(t, r.copied.WaitReady(ctx))
+		e2e.StartNode(t, r.copied)
 		inISR(t, r.holder, r.copied, bothRules...)
 	}
-	acked(300)
+	r.writers.AwaitAcked(ctx, t, 300)
 	if from == inPlace || from == volume {
 		seenAt(t, r.holder, r.copied, age)
 	}
 	r.c.CreateTopic("late", 1)
 	require.NoError(t, r.c.Kill(r.copied, r.holder))
-	for _, w := range r.writers {
-		_ = w.Stop(time.Millisecond) // open requests have no outcome
-	}
+	r.writers.Abandon()
 
 	// The node that comes last: with the other one the restored one would be a majority.
 	first, last := r.away, r.holder
@@ -167,22 +152,15 @@ func TestClusterRestoredFromDifferentMoments(t *testing.T) {
 	table := resultTable(t, "round", "topic", "ready in", "loss from", "acknowledged", "lost", "verdict")
 	for round := range e2e.Rounds(1) {
 		r := newRestored(t, rng)
-		ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-		defer cancel()
+		ctx := e2e.Context(t, 3*time.Minute)
 		copies := map[*harness.Node]string{}
 		for _, i := range rng.Perm(3) {
-			for _, w := range r.writers {
-				require.NoError(t, w.WaitAcked(ctx, 100+rng.IntN(300)))
-			}
+			r.writers.AwaitAcked(ctx, t, 100+rng.IntN(300))
 			copies[r.c.Nodes[i]] = copyData(t, r.c.Nodes[i])
 		}
-		for _, w := range r.writers {
-			require.NoError(t, w.WaitAcked(ctx, 100))
-		}
+		r.writers.AwaitAcked(ctx, t, 100)
 		require.NoError(t, r.c.Kill())
-		for _, w := range r.writers {
-			_ = w.Stop(time.Millisecond)
-		}
+		r.writers.Abandon()
 		for _, n := range r.c.Nodes {
 			restore(t, n, copies[n])
 			require.NoError(t, n.Start())
@@ -227,8 +205,7 @@ func TestClusterRestoredFromDifferentMoments(t *testing.T) {
 func TestRestoredClusterGoesOnAfterOrderlyStop(t *testing.T) {
 	e2e.Parallel(t)
 	r := newRestored(t, e2e.Random(t))
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
+	ctx := e2e.Context(t, 2*time.Minute)
 	for rule, w := range r.writers {
 		require.NoError(t, w.WaitAcked(ctx, 300))
 		require.NoError(t, w.Stop(30*time.Second), rule)
@@ -238,9 +215,7 @@ func TestRestoredClusterGoesOnAfterOrderlyStop(t *testing.T) {
 			seenAt(t, by, n, 0)
 		}
 	}
-	for _, n := range r.c.Nodes {
-		require.NoError(t, n.Stop(30*time.Second))
-	}
+	e2e.StopNodes(t, r.c.Nodes...)
 	for _, n := range r.c.Nodes {
 		restore(t, n, copyData(t, n))
 		require.NoError(t, n.Start())
@@ -248,7 +223,7 @@ func TestRestoredClusterGoesOnAfterOrderlyStop(t *testing.T) {
 	require.NoError(t, r.c.WaitReady(ctx, 60*time.Second))
 	for _, rule := range bothRules {
 		r.c.AwaitInSync(rule)
-		require.Equal(t, "ok", r.c.Verify(rule, r.writers[rule].File).Verdict)
+		r.c.Verify(rule, r.writers[rule].File).RequireOK(t)
 	}
 	lines := r.c.LogsSince(r.mark)
 	require.Empty(t, e2e.Events(lines, "DataLossPossible"))
@@ -262,8 +237,7 @@ func TestRestoredClusterGoesOnAfterOrderlyStop(t *testing.T) {
 func TestRestoredNodeThatNobodyNoticedIsReported(t *testing.T) {
 	e2e.Parallel(t)
 	r := newRestored(t, e2e.Random(t))
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
+	ctx := e2e.Context(t, 3*time.Minute)
 	r.rollBackUnnoticed(t)
 	unwell := func() string { return r.c.CLI("health", "-o", "json").RequireExit(0, 10).Stdout }
 	e2e.AwaitValue(t, 20*time.Second, "health names the records", unwell,
@@ -273,8 +247,7 @@ func TestRestoredNodeThatNobodyNoticedIsReported(t *testing.T) {
 	// The operator gives up what only this node has.
 	require.NoError(t, r.holder.Stop(30*time.Second))
 	e2e.At(t).CLI("node", "reset", "--yes", "--data", r.holder.DataDir()).RequireExit(0)
-	require.NoError(t, r.holder.Start())
-	require.NoError(t, r.holder.WaitReady(ctx))
+	e2e.StartNode(t, r.holder)
 	for _, rule := range bothRules {
 		r.c.AwaitInSync(rule)
 		w := r.c.StartWriter(rule, "last", 100)
@@ -287,23 +260,15 @@ func TestRestoredNodeThatNobodyNoticedIsReported(t *testing.T) {
 // rollBackUnnoticed lets a node that was rolled back and one that was away elect leaders, and then starts the node that has every record.
 func (r *restored) rollBackUnnoticed(t *testing.T) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
-	acked := func() {
-		for _, w := range r.writers {
-			require.NoError(t, w.WaitAcked(ctx, 200))
-		}
-	}
-	acked()
+	ctx := e2e.Context(t, 3*time.Minute)
+	r.writers.AwaitAcked(ctx, t, 200)
 	require.NoError(t, r.away.Kill())
-	acked()
+	r.writers.AwaitAcked(ctx, t, 200)
 	copied := copyConsistent(t, r.copied)
-	acked()
+	r.writers.AwaitAcked(ctx, t, 200)
 	checkpointed(t, r.holder) // only then it knows after its restart that these records were committed
 	require.NoError(t, r.c.Kill(r.copied, r.holder))
-	for _, w := range r.writers {
-		_ = w.Stop(time.Millisecond)
-	}
+	r.writers.Abandon()
 	restoreOver(t, r.copied, copied)
 	require.NoError(t, r.away.Start())
 	require.NoError(t, r.copied.Start())
@@ -316,8 +281,7 @@ func (r *restored) rollBackUnnoticed(t *testing.T) {
 		require.NoError(t, w.Stop(30*time.Second))
 	}
 
-	require.NoError(t, r.holder.Start())
-	require.NoError(t, r.holder.WaitReady(ctx))
+	e2e.StartNode(t, r.holder)
 }
 
 // TestCopyBesideItsOriginalDoesNotStart starts a copy of a node's data directory while the node runs.
@@ -326,9 +290,7 @@ func TestCopyBesideItsOriginalDoesNotStart(t *testing.T) {
 	c := e2e.Start(t, 3, harness.Options{})
 	n := c.Nodes[1]
 	twin := copyData(t, n)
-	config, err := os.ReadFile(n.ConfigFile())
-	require.NoError(t, err)
-	text := strings.ReplaceAll(string(config), n.DataDir(), twin)
+	text := strings.ReplaceAll(e2e.ReadFile(t, n.ConfigFile()), n.DataDir(), twin)
 	for _, address := range []string{n.External, n.Internal, n.Raft, n.Gossip, n.HTTP} {
 		free, err := harness.FreeAddress()
 		require.NoError(t, err)

@@ -3,7 +3,6 @@
 package loops
 
 import (
-	"context"
 	"fmt"
 	"testing"
 	"time"
@@ -21,8 +20,7 @@ func TestRollingRestartShowsNoErrorToClients(t *testing.T) {
 	var all []time.Duration
 	c := e2e.Start(t, 3, harness.Options{})
 	c.CreateTopic("loop", 6)
-	ctx, cancel := context.WithTimeout(t.Context(), 10*time.Minute)
-	defer cancel()
+	ctx := e2e.Context(t, 10*time.Minute)
 	for round := range e2e.Rounds(2) {
 		w := c.StartWriter("loop", fmt.Sprintf("r%d", round), 500)
 		require.NoError(t, w.WaitAcked(ctx, 100))
@@ -32,18 +30,16 @@ func TestRollingRestartShowsNoErrorToClients(t *testing.T) {
 			require.NoError(t, n.Stop(30*time.Second))
 			stopped := time.Since(since)
 			require.NoError(t, w.WaitAcked(ctx, 200))
-			require.NoError(t, n.Start())
-			require.NoError(t, n.WaitReady(ctx))
+			e2e.StartNode(t, n)
 			c.AwaitInSync("loop")
 			g := w.LongestGap(since)
 			all = append(all, g)
 			table.Add(round, n.ID, stopped, g, w.Acked(), "")
 		}
-		require.NoError(t, w.Stop(30*time.Second))
-		require.Empty(t, w.Errors(), "no client error surfaces")
+		e2e.StopWriter(t, w, 30*time.Second)
 		v := c.Verify("loop", w.File)
 		table.Add(round, "all", "", "", v.Acknowledged, v.Verdict)
-		require.Equal(t, "ok", v.Verdict, "%+v", v)
+		v.RequireOK(t)
 	}
 	t.Logf("gaps, rolling restart: %s", Spread(all))
 }

@@ -4,7 +4,6 @@ package loops
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 	"fmt"
 	"math/rand/v2"
@@ -165,8 +164,7 @@ func (s *state) produce(t *testing.T, w *whatif, acks kgo.Acks, n int) {
 	t.Helper()
 	client := s.client(t, kgo.RequiredAcks(acks), kgo.DisableIdempotentWrite(), kgo.ProducerBatchCompression(kgo.NoCompression()))
 	defer client.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
+	ctx := e2e.Context(t, 30*time.Second)
 	for range n { // one batch each, so that a range can end anywhere
 		id := fmt.Sprintf("%s-%d", w.name, len(w.ids))
 		r, err := client.ProduceSync(ctx, &kgo.Record{Topic: w.name, Value: []byte(id)}).First()
@@ -276,8 +274,7 @@ func (s *state) heal(t *testing.T) {
 // read returns the values of a topic's only partition by offset.
 func (s *state) read(t *testing.T, topic string) map[int64]string {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 30*time.Second)
-	defer cancel()
+	ctx := e2e.Context(t, 30*time.Second)
 	client := s.client(t, kgo.KeepControlRecords(),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {0: kgo.NewOffset().AtStart()}}))
 	defer client.Close()
@@ -363,9 +360,8 @@ func safety(t *testing.T, c *e2e.Cluster, topic string, ifDown ...int32) []safet
 	if len(ifDown) > 0 {
 		args = append(args, "--if-down", list(ifDown))
 	}
-	out := c.CLI(args...).RequireExit(0).Stdout
 	var s struct{ Partitions []safetyInfo }
-	require.NoError(t, json.Unmarshal([]byte(out), &s), out)
-	require.NotEmpty(t, s.Partitions, out)
+	c.CLI(args...).RequireExit(0).DecodeJSON(&s)
+	require.NotEmpty(t, s.Partitions)
 	return s.Partitions
 }

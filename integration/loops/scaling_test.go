@@ -3,7 +3,6 @@
 package loops
 
 import (
-	"context"
 	"encoding/json"
 	"flag"
 	"fmt"
@@ -20,7 +19,6 @@ import (
 	"cordwood/fsm/metadata"
 	"cordwood/integration/harness"
 	"cordwood/integration/internal/e2e"
-	"cordwood/integration/torture/workload"
 	"cordwood/transport/client"
 )
 
@@ -54,8 +52,7 @@ func fillEvenly(t *testing.T, c *e2e.Cluster, topic string, bytes int) {
 	producer := c.Client(kgo.DefaultProduceTopic(topic),
 		kgo.ProducerBatchCompression(kgo.NoCompression()), kgo.RecordPartitioner(kgo.RoundRobinPartitioner()))
 	defer producer.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), scalingTimeout)
-	defer cancel()
+	ctx := e2e.Context(t, scalingTimeout)
 	value, first := make([]byte, 16<<10), kgo.AbortingFirstErrPromise(producer)
 	for range bytes / len(value) {
 		producer.Produce(ctx, &kgo.Record{Value: value}, first.Promise())
@@ -154,7 +151,7 @@ func TestGrowBalanceAndDecommission(t *testing.T) {
 	e2e.Parallel(t)
 	table := resultTable(t, "after", "bytes", "off the mean", "leaders", "off the mean")
 	c := threeOfFive(t, harness.Options{})
-	writers := map[string]*workload.Writer{}
+	writers := e2e.Writers{}
 	for _, rule := range bothRules {
 		c.CreateTopic(rule, *scalingPartitions/2, "commit.rule="+rule)
 		fillEvenly(t, c, rule, *scalingPartitions/2*512<<10)
@@ -177,8 +174,7 @@ func TestGrowBalanceAndDecommission(t *testing.T) {
 		requireEven(t, c, table, fmt.Sprint("decommission ", n.ID))
 	}
 	for _, rule := range bothRules {
-		require.NoError(t, writers[rule].Stop(time.Minute))
-		require.Empty(t, writers[rule].Errors())
+		e2e.StopWriter(t, writers[rule], time.Minute)
 	}
 
 	require.NoError(t, c.Kill())
@@ -199,9 +195,7 @@ func TestGrowBalanceAndDecommission(t *testing.T) {
 
 func exitCode(t *testing.T, n *harness.Node) int {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	code, err := n.Wait(ctx)
+	code, err := n.Wait(e2e.Context(t, time.Minute))
 	require.NoError(t, err, "node %d does not exit", n.ID)
 	return code
 }
@@ -242,7 +236,7 @@ func TestDecommissionOfDeadAndLeadingNodes(t *testing.T) {
 	allAlive(t, c)
 	c.CLI("topic", "alter", "t", "-r", "4").RequireExit(0)
 	e2e.AwaitPartitions(t, hung, "t", time.Minute, "four replicas", func(v client.Partition) bool { return e2e.Settled(v) && len(v.ISR) == 4 })
-	require.Equal(t, "ok", c.StopAndVerify("t", w).Verdict)
+	c.StopAndVerify("t", w).RequireOK(t)
 }
 
 // TestLatencyDuringBalance measures an acks=all writer before and during a balance at the default throttle. It needs an idle machine.
@@ -262,7 +256,7 @@ func TestLatencyDuringBalance(t *testing.T) {
 		began := time.Now()
 		done := operation(t, c, "cluster", "balance")
 		ended := time.Now()
-		require.Equal(t, "ok", c.StopAndVerify("t", w).Verdict)
+		c.StopAndVerify("t", w).RequireOK(t)
 		before, during := w.Times(from, began), w.Times(began, ended)
 		ratio := float64(percentile(during, 0.99)) / float64(percentile(before, 0.99))
 		table.Add(rule, client.Bytes(done.Done.Bytes), ended.Sub(began), fine(percentile(before, 0.5)), fine(percentile(during, 0.5)),

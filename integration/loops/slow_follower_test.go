@@ -3,7 +3,6 @@
 package loops
 
 import (
-	"context"
 	"fmt"
 	"slices"
 	"testing"
@@ -53,7 +52,7 @@ func TestPausedFollowerDelaysOnlyTheISRRule(t *testing.T) {
 			table.Add(round, rule, s.leader.ID, s.victim.ID, fine(percentile(s.healthy, 0.5)), fine(percentile(s.healthy, 0.99)),
 				fine(percentile(s.paused, 0.5)),
 				fine(percentile(s.paused, 0.99)), fine(percentile(s.paused, 1)), fmt.Sprintf("%.2f", ratio), s.shrunk, v.Acknowledged, v.Verdict)
-			require.Equal(t, "ok", v.Verdict, "%+v", v)
+			v.RequireOK(t)
 		}
 	}
 	t.Logf("p99 of acks=all with a follower paused, times the healthy p99, median of %d rounds: quorum %.2f, isr %.2f", e2e.Rounds(1),
@@ -76,8 +75,7 @@ type slowRound struct {
 
 func (s *slowRound) run(t *testing.T, tag string) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
+	ctx := e2e.Context(t, 2*time.Minute)
 	s.c.AwaitInSync(s.rule)
 	controller := s.c.Info().Controller
 	s.leader = s.c.Leader(s.rule, 0)

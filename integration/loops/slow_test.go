@@ -71,7 +71,7 @@ func TestSlowNodeIsNotFenced(t *testing.T) {
 	require.Zero(t, fences, "nobody is fenced for a slow road")
 	require.Positive(t, n.Conns)
 	require.Positive(t, n.Dropped)
-	require.Equal(t, "ok", v.Verdict, "%+v", v)
+	v.RequireOK(t)
 	require.Empty(t, w.Errors())
 	t.Logf("no fence in %v behind a road that is %v late each way and loses %d of %d datagrams", took.Round(time.Second), slowDelay,
 		n.Dropped, n.Datagrams)

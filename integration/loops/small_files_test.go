@@ -3,7 +3,6 @@
 package loops
 
 import (
-	"context"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -51,28 +50,22 @@ func damageSmallFiles(t *testing.T, rng *rand.Rand, table *Table, nodes int) {
 	for round := range e2e.Rounds(1) {
 		for _, i := range rng.Perm(len(smallFiles))[:smallFilesEach] {
 			name := smallFiles[i]
-			ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-			var writers []*workload.Writer
+			ctx := e2e.Context(t, 2*time.Minute)
+			writers := e2e.Writers{}
 			for _, rule := range bothRules {
 				w := c.StartWriterWith(workload.WriterOptions{Topic: rule, Tag: fmt.Sprintf("r%dc%d", round, i), Rate: 500, Size: 1000})
 				files[rule] = append(files[rule], w.File)
-				writers = append(writers, w)
+				writers[rule] = w
 			}
-			for _, w := range writers {
-				require.NoError(t, w.WaitAcked(ctx, 300+rng.IntN(500)))
-			}
+			writers.AwaitAcked(ctx, t, 300+rng.IntN(500))
 			victim, by := c.Nodes[rng.IntN(nodes)], "SIGKILL"
 			if rng.IntN(3) > 0 {
 				require.NoError(t, c.Kill())
 			} else {
 				by = "SIGTERM"
-				for _, n := range c.Nodes {
-					require.NoError(t, n.Stop(30*time.Second))
-				}
+				e2e.StopNodes(t, c.Nodes...)
 			}
-			for _, w := range writers {
-				_ = w.Stop(time.Millisecond) // open requests have no outcome
-			}
+			writers.Abandon()
 			mark := c.MarkLogs()
 			how := corruptSmallFile(t, rng, filepath.Join(victim.DataDir(), name))
 			began := time.Now()
@@ -101,7 +94,6 @@ func damageSmallFiles(t *testing.T, rng *rand.Rand, table *Table, nodes int) {
 				table.Add(nodes, round, name, how, by, took, possible, v.Acknowledged, v.Lost, v.Verdict)
 				require.Equal(t, "ok", v.Verdict, "%s %s: %+v", name, how, v)
 			}
-			cancel()
 		}
 	}
 }
@@ -131,8 +123,7 @@ func corruptSmallFile(t *testing.T, rng *rand.Rand, name string) string {
 // is, and the others must go on. With its own data it comes back.
 func TestNodeWithVolumeOfAnotherClusterStops(t *testing.T) {
 	e2e.Parallel(t)
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
+	ctx := e2e.Context(t, 3*time.Minute)
 	c := e2e.Start(t, 3, harness.Options{})
 	c.CreateTopic("loop", 3)
 	c.AwaitInSync("loop")
@@ -153,11 +144,9 @@ func TestNodeWithVolumeOfAnotherClusterStops(t *testing.T) {
 		output := n.LogTail(5)
 		require.Contains(t, output, "data in "+n.DataDir()+" belongs to cluster "+clusterOf(t, n.DataDir()))
 		require.Contains(t, output, "belongs to cluster "+clusterOf(t, own))
-		for _, healthy := range c.Nodes {
-			if healthy != n {
-				require.Contains(t, output, healthy.Gossip)
-				require.True(t, healthy.Ready(ctx), "node %d", healthy.ID)
-			}
+		for _, healthy := range c.Others(n) {
+			require.Contains(t, output, healthy.Gossip)
+			require.True(t, healthy.Ready(ctx), "node %d", healthy.ID)
 		}
 		require.False(t, slices.ContainsFunc(c.LogsSince(mark), func(l e2e.LogLine) bool {
 			return l.Node == n && l.Msg == "ready: accepting clients"
@@ -166,11 +155,10 @@ func TestNodeWithVolumeOfAnotherClusterStops(t *testing.T) {
 
 		require.NoError(t, os.RemoveAll(n.DataDir()))
 		require.NoError(t, os.Rename(own, n.DataDir()))
-		require.NoError(t, n.Start())
-		require.NoError(t, n.WaitReady(ctx))
+		e2e.StartNode(t, n)
 		c.AwaitInSync("loop")
 	}
-	require.Equal(t, "ok", c.StopAndVerify("loop", w).Verdict)
+	c.StopAndVerify("loop", w).RequireOK(t)
 }
 
 // clusterOf reads to which cluster a data directory belongs.

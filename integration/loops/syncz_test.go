@@ -3,7 +3,6 @@
 package loops
 
 import (
-	"context"
 	"testing"
 	"time"
 
@@ -20,8 +19,7 @@ import (
 func TestSynczWaitsOnceForReplicas(t *testing.T) {
 	e2e.Parallel(t)
 	c := e2e.Start(t, 3, harness.Options{Settings: "replication: { lag_time_max: 2s, fetch_max_bytes: 1MiB }"})
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Minute)
-	defer cancel()
+	ctx := e2e.Context(t, 3*time.Minute)
 	n := c.Node(3)
 	syncz := func() error { _, err := n.Get(ctx, "/syncz"); return err }
 	inISR := func() bool { return len(c.Partitions("behind")[0].ISR) == 3 }

@@ -37,7 +37,7 @@ func TestThrottledReassignmentTakesItsTime(t *testing.T) {
 	for round := range e2e.Rounds(1) {
 		rule := bothRules[round%len(bothRules)]
 		c := e2e.Start(t, 4, harness.Options{})
-		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
+		ctx := e2e.Context(t, 2*time.Minute)
 		adminClient := c.Admin()
 		tool := reassignTool{t, ctx, adminClient.Client}
 		c.CreateTopicOn("moved", [][]int32{{1, 2, 3}}, "commit.rule="+rule)
@@ -69,7 +69,7 @@ func TestThrottledReassignmentTakesItsTime(t *testing.T) {
 
 		expected := time.Duration(throttledBytes) * time.Second / throttledRate
 		table.Add(round, rule, throttledBytes>>20, throttledRate>>20, expected, moved.Sub(moving), fine(before), fine(during), v.Verdict)
-		require.Equal(t, "ok", v.Verdict, "%+v", v)
+		v.RequireOK(t)
 		require.Contains(t, described, "throttled")
 		require.Greater(t, moved.Sub(moving), expected*8/10)
 		require.Less(t, moved.Sub(moving), 2*expected)
@@ -79,7 +79,6 @@ func TestThrottledReassignmentTakesItsTime(t *testing.T) {
 		}
 		require.Empty(t, tool.set(kmsg.ConfigResourceTypeTopic, "moved", metadata.SettingLeaderThrottled, metadata.SettingFollowerThrottled))
 		adminClient.Close()
-		cancel()
 		require.NoError(t, c.Close())
 	}
 }
@@ -95,9 +94,7 @@ func fill(t *testing.T, c *e2e.Cluster, topic string, bytes int) {
 	for i := range records {
 		records[i] = &kgo.Record{Value: value}
 	}
-	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
-	defer cancel()
-	require.NoError(t, client.ProduceSync(ctx, records...).FirstErr())
+	require.NoError(t, client.ProduceSync(e2e.Context(t, time.Minute), records...).FirstErr())
 }
 
 // reassignTool sends what kafka-reassign-partitions 4.4.0 sends.

@@ -16,6 +16,14 @@ import (
 	"cordwood/integration/internal/e2e"
 )
 
+// createCoordinators makes the cluster create both internal topics.
+func createCoordinators(c *e2e.Cluster) {
+	for keyType := range int8(2) {
+		e2e.UntilAccepted(c, 3, &kmsg.FindCoordinatorRequest{CoordinatorType: keyType, CoordinatorKey: "app"},
+			func(r *kmsg.FindCoordinatorResponse) int16 { return r.ErrorCode })
+	}
+}
+
 // coordinatorsInSync waits until both internal topics can lose a node.
 func coordinatorsInSync(t *testing.T, c *e2e.Cluster) {
 	t.Helper()
@@ -29,6 +37,9 @@ func TestPendingOffsetsSurviveCoordinatorKill(t *testing.T) {
 	e2e.Parallel(t)
 	c := e2e.Start(t, 3, harness.Options{})
 	c.CreateTopic("orders", 1, "commit.rule=isr")
+	createCoordinators(c)
+	p := e2e.UntilAccepted(c, 2, &kmsg.InitProducerIDRequest{TransactionalID: new("app"), TransactionTimeoutMillis: 600_000},
+		func(r *kmsg.InitProducerIDResponse) int16 { return r.ErrorCode })
 	// send tries every node until one gives the expected response, and returns that node.
 	send := func(version int16, req kmsg.Request, expected func(kmsg.Response) bool) (n *harness.Node) {
 		e2e.Await(t, 30*time.Second, kmsg.NameForKey(req.Key()), func() error {
@@ -43,15 +54,6 @@ func TestPendingOffsetsSurviveCoordinatorKill(t *testing.T) {
 		})
 		return n
 	}
-	for keyType := range int8(2) { // creates both internal topics
-		send(3, &kmsg.FindCoordinatorRequest{CoordinatorType: keyType, CoordinatorKey: "app"},
-			func(r kmsg.Response) bool { return r.(*kmsg.FindCoordinatorResponse).ErrorCode == 0 })
-	}
-	var p *kmsg.InitProducerIDResponse
-	send(2, &kmsg.InitProducerIDRequest{TransactionalID: new("app"), TransactionTimeoutMillis: 600_000}, func(r kmsg.Response) bool {
-		p = r.(*kmsg.InitProducerIDResponse)
-		return p.ErrorCode == 0
-	})
 	commit := func(offset int64) *harness.Node {
 		return send(5, &kmsg.TxnOffsetCommitRequest{
 			TransactionalID: "app", Group: "app", ProducerID: p.ProducerID, ProducerEpoch: p.ProducerEpoch, Generation: -1,

@@ -56,10 +56,7 @@ func TestUncleanElectionLosesMarkers(t *testing.T) {
 	e2e.Parallel(t)
 	c := e2e.Start(t, 3, harness.Options{})
 	c.CreateTopic("orders", 4, "compression.type=gzip")
-	for keyType := range int8(2) { // creates both internal topics
-		e2e.UntilAccepted(c, 3, &kmsg.FindCoordinatorRequest{CoordinatorType: keyType, CoordinatorKey: "app"},
-			func(r *kmsg.FindCoordinatorResponse) int16 { return r.ErrorCode })
-	}
+	createCoordinators(c)
 	ends := map[string]func(bool){}
 	for i, id := range []string{"v1-abort", "v1-commit", "v2-abort", "v2-commit"} {
 		ends[id] = beginRaw(t, c, id, int32(i), strings.HasPrefix(id, "v2"))
@@ -117,9 +114,7 @@ func TestUncleanElectionLosesMarkers(t *testing.T) {
 	e2e.Await(t, 30*time.Second, "each version 1 transaction is reported in both partitions", func() error {
 		reported := 0
 		for _, n := range c.Nodes {
-			log, err := os.ReadFile(n.LogFile())
-			require.NoError(t, err)
-			reported += strings.Count(string(log), "aborted a transaction whose outcome is unknown")
+			reported += strings.Count(e2e.ReadFile(t, n.LogFile()), "aborted a transaction whose outcome is unknown")
 		}
 		return e2e.Check(reported >= 4, reported)
 	})

@@ -85,9 +85,7 @@ func acceptsAcksOne(t *testing.T, n *harness.Node, topic string) bool {
 	producer := e2e.At(t, n.External).Client(kgo.Dialer(dialOnly(n)), kgo.MetadataMinAge(100*time.Millisecond),
 		kgo.RequiredAcks(kgo.LeaderAck()), kgo.DisableIdempotentWrite())
 	defer producer.Close()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*time.Second)
-	defer cancel()
-	return producer.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: []byte("x")}).FirstErr() == nil
+	return producer.ProduceSync(e2e.Context(t, 3*time.Second), &kgo.Record{Topic: topic, Value: []byte("x")}).FirstErr() == nil
 }
 
 // dialOnly returns a dialer that reaches one node. A paused node accepts connections and never responds, so a client must not dial one.
@@ -106,8 +104,7 @@ func TestHungDiskMovesLeadership(t *testing.T) {
 	c := e2e.Start(t, 3, harness.Options{})
 	c.CreateTopicOn("hung", [][]int32{{1, 2, 3}})
 	c.AwaitInSync("hung")
-	ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
-	defer cancel()
+	ctx := e2e.Context(t, 2*time.Minute)
 	w := c.StartWriter("hung", "a", 20)
 	require.NoError(t, w.WaitAcked(ctx, 5))
 	mark := c.MarkLogs()
@@ -118,5 +115,5 @@ func TestHungDiskMovesLeadership(t *testing.T) {
 		return strings.Contains(l.Msg, "closed all connections")
 	})
 	require.NoError(t, w.WaitAcked(ctx, 20))
-	require.Equal(t, "ok", c.StopAndVerify("hung", w).Verdict)
+	c.StopAndVerify("hung", w).RequireOK(t)
 }

@@ -24,8 +24,7 @@ func TestCutOffLeaderResetsNoConsumer(t *testing.T) {
 	p, err := NewProcesses(ProcessOptions{Binary: e2e.Binary(t), Dir: t.TempDir(), Nodes: 3, Seed: e2e.Seed(t)})
 	require.NoError(t, err)
 	defer func() { require.NoError(t, p.Close()) }()
-	ctx, cancel := context.WithTimeout(t.Context(), 3*most)
-	defer cancel()
+	ctx := e2e.Context(t, 3*most)
 	require.NoError(t, p.Start(ctx))
 	client := func(seeds []string, more ...kgo.Opt) *kgo.Client {
 		return e2e.At(t, seeds...).Client(append([]kgo.Opt{kgo.MetadataMinAge(50 * time.Millisecond)}, more...)...)

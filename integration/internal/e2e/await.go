@@ -77,3 +77,10 @@ func Receive[T any](t *testing.T, from <-chan T, what string) (value T) {
 	}
 	return value
 }
+
+// Context returns a context that ends after the limit, or with the test.
+func Context(t *testing.T, limit time.Duration) context.Context {
+	ctx, cancel := context.WithTimeout(t.Context(), limit)
+	t.Cleanup(cancel)
+	return ctx
+}

@@ -103,6 +103,13 @@ func (c *Cluster) StartWriterWith(opt workload.WriterOptions) *workload.Writer {
 	return w
 }
 
+// StopWriter waits for a writer's records in flight. None of its records may have failed.
+func StopWriter(t *testing.T, w *workload.Writer, limit time.Duration) {
+	t.Helper()
+	require.NoError(t, w.Stop(limit))
+	require.Empty(t, w.Errors(), "failed writes")
+}
+
 // AckedSoFar copies the acknowledgements of a running writer to a file for Verify, and returns its path.
 func AckedSoFar(t *testing.T, w *workload.Writer) string {
 	t.Helper()
@@ -115,6 +122,12 @@ func AckedSoFar(t *testing.T, w *workload.Writer) string {
 type Verified struct {
 	Acknowledged, Found, Lost, Duplicated, Reordered, UnacknowledgedPresent, Expired int
 	Verdict                                                                          string
+}
+
+// RequireOK fails the test unless the verdict is ok.
+func (v Verified) RequireOK(t *testing.T) {
+	t.Helper()
+	require.Equal(t, "ok", v.Verdict, "%+v", v)
 }
 
 // Verify compares a topic with files of acknowledgements.
@@ -134,7 +147,24 @@ func (e *Endpoint) VerifyWithin(limit time.Duration, topic string, files ...stri
 // StopAndVerify stops a writer, which must not have failed, and verifies its records and those in the files of earlier writers.
 func (e *Endpoint) StopAndVerify(topic string, w *workload.Writer, earlier ...string) Verified {
 	e.t.Helper()
-	require.NoError(e.t, w.Stop(time.Minute))
-	require.Empty(e.t, w.Errors())
+	StopWriter(e.t, w, time.Minute)
 	return e.Verify(topic, append(earlier, w.File)...)
+}
+
+// Writers are running writers, by topic.
+type Writers map[string]*workload.Writer
+
+// AwaitAcked waits until each writer has got n more acknowledgements.
+func (writers Writers) AwaitAcked(ctx context.Context, t *testing.T, n int) {
+	t.Helper()
+	for topic, w := range writers {
+		require.NoError(t, w.WaitAcked(ctx, n), topic)
+	}
+}
+
+// Abandon stops the writers of a cluster that is down. Their records in flight have no outcome.
+func (writers Writers) Abandon() {
+	for _, w := range writers {
+		_ = w.Stop(time.Millisecond)
+	}
 }

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"testing"
 	"time"
 
@@ -91,15 +92,32 @@ func (c *Cluster) StartAll(limit time.Duration) {
 	require.NoError(c.t, c.WaitReady(c.t.Context(), limit))
 }
 
-// RestartAs stops a node gracefully, starts it with the given binary and waits until it is ready.
-func (c *Cluster) RestartAs(n *harness.Node, binary string) {
-	c.t.Helper()
-	ctx, cancel := context.WithTimeout(c.t.Context(), LongWait)
-	defer cancel()
-	require.NoError(c.t, n.Stop(30*time.Second))
+// StartNode starts a node and waits until it is ready.
+func StartNode(t *testing.T, n *harness.Node) {
+	t.Helper()
+	require.NoError(t, n.Start())
+	require.NoError(t, n.WaitReady(Context(t, LongWait)))
+}
+
+// StopNodes stops nodes gracefully, one after the other.
+func StopNodes(t *testing.T, nodes ...*harness.Node) {
+	t.Helper()
+	for _, n := range nodes {
+		require.NoError(t, n.Stop(30*time.Second))
+	}
+}
+
+// RestartAs restarts a node gracefully with the given binary.
+func RestartAs(t *testing.T, n *harness.Node, binary string) {
+	t.Helper()
+	StopNodes(t, n)
 	n.Use(binary)
-	require.NoError(c.t, n.Start())
-	require.NoError(c.t, n.WaitReady(ctx))
+	StartNode(t, n)
+}
+
+// Others returns all nodes but one.
+func (c *Cluster) Others(n *harness.Node) []*harness.Node {
+	return slices.DeleteFunc(slices.Clone(c.Nodes), func(other *harness.Node) bool { return other == n })
 }
 
 // keepArtifacts copies the nodes' logs out of the test's directory, which is about to be deleted, together with the metrics and
@@ -148,4 +166,12 @@ func SecretFile(t *testing.T, text string) string {
 	name := filepath.Join(t.TempDir(), "secret")
 	require.NoError(t, os.WriteFile(name, []byte(text), 0o600))
 	return name
+}
+
+// ReadFile returns the content of a file.
+func ReadFile(t *testing.T, name string) string {
+	t.Helper()
+	b, err := os.ReadFile(name)
+	require.NoError(t, err)
+	return string(b)
 }

@@ -180,8 +180,7 @@ func (e *Endpoint) ReadRecords(topic string, partition int32, isolation kgo.Isol
 	c := e.ManualClient(kgo.FetchIsolationLevel(isolation), kgo.KeepControlRecords(),
 		kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{topic: {partition: kgo.NewOffset().AtStart()}}))
 	defer c.Close()
-	ctx, cancel := context.WithTimeout(e.t.Context(), time.Minute)
-	defer cancel()
+	ctx := Context(e.t, time.Minute)
 	var out strings.Builder
 	for next, end := offsetRange(e.t, kadm.NewClient(c), topic, partition); next < end; {
 		fetches := c.PollFetches(ctx)

@@ -37,8 +37,7 @@ func (c *Cluster) CreateTopicOn(name string, assignment [][]int32, configs ...st
 		key, value, _ := strings.Cut(config, "=")
 		topic.Settings = append(topic.Settings, client.Setting{Name: key, Value: value})
 	}
-	ctx, cancel := context.WithTimeout(c.t.Context(), 15*time.Second)
-	defer cancel()
+	ctx := Context(c.t, 15*time.Second)
 	admin := c.Admin()
 	defer admin.Close()
 	created, err := admin.CreateTopics(ctx, []client.NewTopic{topic}, client.ChangeOptions{})

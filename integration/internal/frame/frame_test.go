@@ -27,7 +27,8 @@ func TestReadIntoReusesTheBuffer(t *testing.T) {
 }
 
 func FuzzRead(f *testing.F) {
-	for _, seed := range []string{"", "\x00\x00", "\x00\x00\x00\x00", "\x00\x00\x00\x02", "\x00\x00\x00\x02a", "\x00\x00\x00\x02abc", "GET /"} {
+	const sizeTwo = "\x00\x00\x00\x02"
+	for _, seed := range []string{"", "\x00\x00", "\x00\x00\x00\x00", sizeTwo, sizeTwo + "a", sizeTwo + "abc", "GET /"} {
 		f.Add([]byte(seed), uint32(1))
 		f.Add([]byte(seed), uint32(2))
 	}

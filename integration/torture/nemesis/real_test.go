@@ -18,7 +18,6 @@ import (
 	"cordwood/integration/harness"
 	"cordwood/integration/internal/e2e"
 	"cordwood/integration/torture/history"
-	"cordwood/integration/torture/workload"
 )
 
 var (
@@ -43,13 +42,13 @@ type real struct {
 	c       *e2e.Cluster
 	p       *Processes
 	site    *Site
-	writers map[string]*workload.Writer
+	writers e2e.Writers
 	seed    uint64
 }
 
 func newReal(t *testing.T, nodes int) *real {
 	t.Helper()
-	r := &real{writers: map[string]*workload.Writer{}, seed: e2e.Seed(t)}
+	r := &real{writers: e2e.Writers{}, seed: e2e.Seed(t)}
 	r.c = e2e.Prepare(t, nodes, harness.Options{Edges: &harness.EdgeOptions{Seed: r.seed},
 		ClusterSettings: []string{"session_timeout: " + shortSession.String()},
 		RaftSettings:    []string{"snapshot_threshold: 16", "snapshot_interval: 2s"}})
@@ -87,11 +86,7 @@ func (r *real) whole(t *testing.T) {
 // acked waits until every writer has got this many more acknowledgements.
 func (r *real) acked(t *testing.T, more int) {
 	t.Helper()
-	ctx, cancel := context.WithTimeout(t.Context(), wholeWithin)
-	defer cancel()
-	for name, w := range r.writers {
-		require.NoError(t, w.WaitAcked(ctx, more), name)
-	}
+	r.writers.AwaitAcked(e2e.Context(t, wholeWithin), t, more)
 }
 
 // verified stops the writers and checks that every acknowledged record is still there.
@@ -99,8 +94,7 @@ func (r *real) verified(t *testing.T) {
 	t.Helper()
 	for name, w := range r.writers {
 		require.NoError(t, w.Stop(wholeWithin), name)
-		v := r.c.Verify(name, w.File)
-		require.Equal(t, "ok", v.Verdict, "%s: %+v", name, v)
+		r.c.Verify(name, w.File).RequireOK(t)
 	}
 }
 
@@ -366,9 +360,7 @@ func TestScheduleOfAllFaultsOnRealNodes(t *testing.T) {
 			classes[ClassOf(f.Name)]++
 		}})
 	require.NoError(t, err)
-	ctx, cancel := context.WithTimeout(t.Context(), *long)
-	defer cancel()
-	require.NoError(t, s.Run(ctx))
+	require.NoError(t, s.Run(e2e.Context(t, *long)))
 	r.whole(t)
 	r.acked(t, 50)
 	r.verified(t)
