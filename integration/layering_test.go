@@ -62,17 +62,17 @@ var rules = []rule{
 	{"cluster/broker", "cluster/ transport/ configs fsm/access fsm/clock fsm/metadata fsm/control fsm/partition fsm/group fsm/txn logstore/",
 		"it connects the parts of a node, and does not depend on commands or tests"},
 	{"cluster/controller/internal/raftstore", "logstore/vfs", "it stores raft's entries without interpreting them"},
-	{"cluster/controller", "cluster/controller/internal/ cluster/logmsg cluster/loop fsm/ logstore/ transport/certs transport/dialect",
+	{"cluster/controller", "cluster/controller/internal/ cluster/loop fsm/ logstore/ transport/certs transport/dialect",
 		"it does not know the other running parts of a node; cluster/broker connects them"},
 	{"cluster/coordinator/internal/shard", "cluster/loop fsm/partition logstore/record", "it runs any coordinator, so it depends on none"},
 	{"cluster/coordinator", "cluster/coordinator/internal/ cluster/loop fsm/ logstore/record",
 		"it adapts state machines to the runtime, and reaches the replicas only through its Log interface"},
 	{"cluster/loop", "", "every running part waits with it"},
-	{"cluster/logmsg", "", "nodes and tests share its constants"},
-	{"cluster/", "cluster/logmsg cluster/loop fsm/ logstore/ transport/rpc transport/dialect",
+	{"cluster/", "cluster/loop fsm/ logstore/ transport/rpc transport/dialect",
 		"the running parts of a node do not know each other; cluster/broker connects them"},
 	{"docs", "", "it only holds pages"},
 	{textfile, "", "every package that reads a user's file may import it"},
+	{logmsg, "", "every package that logs may import it"},
 	{"configs", "", "every part gets its settings as plain values"},
 
 	{"cmd/cordwood/internal/store", "", "it stores objects without interpreting them"},
@@ -101,8 +101,8 @@ var rules = []rule{
 	{"integration/", "*", "tests may use everything"},
 }
 
-// textfile may be imported by every package that does I/O, without being listed in its rule.
-const textfile = "configs/textfile"
+// These may be imported by every package that does I/O, without being listed in its rule.
+const textfile, logmsg = "configs/textfile", "configs/logmsg"
 
 const pure = "it decides from its arguments alone, so that the simulation can run it"
 
@@ -182,7 +182,8 @@ func TestPackagesImportOnlyWhatTheRulesAllow(t *testing.T) {
 				continue
 			}
 			imported, ours := strings.CutPrefix(path, module+"/")
-			if !ours || imported == textfile && rules[i].reason != pure {
+			unrestricted := imported == textfile || imported == logmsg
+			if !ours || unrestricted && rules[i].reason != pure {
 				continue
 			}
 			allowed := strings.Fields(rules[i].imports)

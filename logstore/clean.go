@@ -6,6 +6,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cordwood/configs/logmsg"
 	"cordwood/logstore/record"
 )
 
@@ -184,8 +185,8 @@ func (d *Dir) CleanNext(eligible func(*Log) bool, throttle func(bytes int) error
 	switch {
 	case err == nil:
 		next.cleanFailure.Store(nil)
-		d.logger.Info("log compacted", append(attrs, "to", done.To, "bytesBefore", done.Before, "bytesAfter", done.After,
-			"tombstonesGoneBelow", next.Compacted().Gone, "took", d.now().Sub(began).Round(time.Millisecond))...)
+		d.logger.Info(logmsg.LogCompacted, append(attrs, "to", done.To, "bytesBefore", done.Before, "bytesAfter", done.After,
+			logmsg.TombstonesGoneBelow, next.Compacted().Gone, "took", d.now().Sub(began).Round(time.Millisecond))...)
 	case errors.Is(err, errLogChanged), errors.Is(err, errCompactionAborted), errors.Is(err, record.ErrClosed):
 		d.logger.Debug("compaction aborted by a log change or shutdown", append(attrs, "err", err)...)
 	default:

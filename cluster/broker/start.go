@@ -10,9 +10,9 @@ import (
 	"time"
 
 	"cordwood/cluster/controller"
-	"cordwood/cluster/logmsg"
 	"cordwood/cluster/membership"
 	"cordwood/cluster/replica"
+	"cordwood/configs/logmsg"
 	"cordwood/fsm/metadata"
 	"cordwood/logstore"
 	"cordwood/logstore/vfs"

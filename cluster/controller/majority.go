@@ -6,8 +6,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"cordwood/cluster/logmsg"
 	"cordwood/cluster/loop"
+	"cordwood/configs/logmsg"
 )
 
 // Without a quorum, raft retries elections indefinitely and does not report why. So a node that has had no leader for longer than an

@@ -10,8 +10,8 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"cordwood/cluster/logmsg"
 	"cordwood/cluster/loop"
+	"cordwood/configs/logmsg"
 	"cordwood/fsm/metadata"
 	"cordwood/logstore/record"
 )

@@ -11,7 +11,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"cordwood/cluster/logmsg"
+	"cordwood/configs/logmsg"
 	"cordwood/fsm/metadata"
 )
 

@@ -8,7 +8,7 @@ import (
 
 	"github.com/hashicorp/raft"
 
-	"cordwood/cluster/logmsg"
+	"cordwood/configs/logmsg"
 )
 
 // voterState is the leader's input for membership decisions.

@@ -5,7 +5,7 @@ import (
 
 	"github.com/hashicorp/memberlist"
 
-	"cordwood/cluster/logmsg"
+	"cordwood/configs/logmsg"
 )
 
 // delegate receives memberlist's callbacks. They run under memberlist's locks and must neither block nor call back.

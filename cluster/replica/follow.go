@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"cordwood/configs/logmsg"
 	"cordwood/fsm/metadata"
 	"cordwood/fsm/partition"
 	"cordwood/logstore/record"
@@ -157,12 +158,12 @@ func (p *Partition) truncate(j partition.Decision, a partition.FollowerResponse,
 		p.log.SetHighWatermark(j.To)
 		p.mu.Unlock()
 	}
-	log, what := p.logger().Info, "truncated the log to match the leader's"
+	log, what := p.logger().Info, logmsg.LogTruncated
 	if j.Unsafe {
 		log = p.logger().Warn
 	}
 	if j.Action == partition.ActReset {
-		what = "emptied the log: it starts again at the leader's log start"
+		what = logmsg.LogEmptied
 	}
 	if j.To < end || j.Action == partition.ActReset {
 		p.node.truncated(end-min(end, j.To), j.Unsafe)

@@ -9,8 +9,8 @@ import (
 	"sync/atomic"
 	"time"
 
-	"cordwood/cluster/logmsg"
 	"cordwood/cluster/loop"
+	"cordwood/configs/logmsg"
 	"cordwood/fsm/metadata"
 	"cordwood/fsm/partition"
 	"cordwood/logstore"

@@ -14,7 +14,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"cordwood/cluster/logmsg"
+	"cordwood/configs/logmsg"
 	"cordwood/integration/harness"
 	"cordwood/integration/internal/e2e"
 	"cordwood/integration/internal/wait"

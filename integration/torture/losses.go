@@ -9,6 +9,7 @@ import (
 	"slices"
 	"time"
 
+	"cordwood/configs/logmsg"
 	"cordwood/integration/torture/history"
 	"cordwood/integration/torture/nemesis"
 )
@@ -30,9 +31,9 @@ var Events = []Event{Rolled, Truncated, Compacted, Forgot, StartedNew}
 
 // eventByMessage maps node log messages to events.
 var eventByMessage = map[string]Event{
-	"truncated the log to match the leader's":                    Truncated,
-	"emptied the log: it starts again at the leader's log start": StartedNew,
-	"log compacted": Compacted,
+	logmsg.LogTruncated: Truncated,
+	logmsg.LogEmptied:   StartedNew,
+	logmsg.LogCompacted: Compacted,
 }
 
 // logLine is what torture reads of a node's log: events, and unsafe elections, which may lose records.

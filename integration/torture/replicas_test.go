@@ -1,15 +1,15 @@
 package torture
 
 import (
+	"encoding/json"
 	"os"
 	"path/filepath"
-	"strconv"
-	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/configs/logmsg"
 	"cordwood/integration/torture/history"
 	"cordwood/logstore/record"
 )
@@ -81,23 +81,9 @@ panic: not JSON
 	require.NoError(t, got.readLog(name+"x", testHeader()), "a node that never started has none")
 }
 
-// A message that is reworded would count as an event that never happens.
-func TestNodesSayWhatTortureLooksFor(t *testing.T) {
-	var source strings.Builder
-	for _, dir := range []string{"../../cluster/replica", "../../logstore"} {
-		names, err := filepath.Glob(filepath.Join(dir, "*.go"))
-		require.NoError(t, err)
-		for _, name := range names {
-			if strings.HasSuffix(name, "_test.go") {
-				continue
-			}
-			b, err := os.ReadFile(name)
-			require.NoError(t, err)
-			source.Write(b)
-		}
-	}
-	for message := range eventByMessage {
-		require.Contains(t, source.String(), strconv.Quote(message))
-	}
-	require.Contains(t, source.String(), `"tombstonesGoneBelow"`)
+// A struct tag cannot refer to a constant.
+func TestLogLineReadsTheAttributeThatNodesLog(t *testing.T) {
+	var line logLine
+	require.NoError(t, json.Unmarshal([]byte(`{"`+logmsg.TombstonesGoneBelow+`": 7}`), &line))
+	require.EqualValues(t, 7, line.Forgotten)
 }

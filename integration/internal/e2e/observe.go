@@ -34,7 +34,7 @@ func (e *Endpoint) Info() (info ClusterInfo) {
 	return info
 }
 
-// LogLine holds the fields of a node's log that tests read. cluster/logmsg has the messages.
+// LogLine holds the fields of a node's log that tests read. configs/logmsg has the messages.
 type LogLine struct {
 	Time          time.Time
 	Level, Msg    string

@@ -1,5 +1,5 @@
-// Package logmsg holds the log messages that the fault tests in integration/loops wait for or count. The nodes log through these
-// constants, so a reworded message cannot leave a test looking for a line that no longer appears.
+// Package logmsg holds the log messages that fault tests and torture wait for or count. The nodes log through these constants, so a
+// reworded message cannot leave them looking for a line that no longer appears.
 package logmsg
 
 // Log messages.
@@ -24,7 +24,16 @@ const (
 	MajorityLost = "majority of the voters lost: topics, settings and leaders cannot change. Start the missing nodes"
 	// MajorityBack follows MajorityLost once there is a controller again.
 	MajorityBack = "the cluster has a controller again: the metadata can change"
+	// LogTruncated is logged by a follower that removes a divergent suffix.
+	LogTruncated = "truncated the log to match the leader's"
+	// LogEmptied is logged by a follower whose whole log is below the leader's log start offset.
+	LogEmptied = "emptied the log: it starts again at the leader's log start"
+	// LogCompacted is logged after each compaction of a log.
+	LogCompacted = "log compacted"
 )
+
+// TombstonesGoneBelow is the attribute of LogCompacted with the offset below which tombstones have been removed.
+const TombstonesGoneBelow = "tombstonesGoneBelow"
 
 // Values of the attribute "reason" of MembershipChanged.
 const (
