@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/wait"
 )
 
 // brokerConfigs changes dynamic broker configs with kafka-configs, and checks their effect before and after a restart of all nodes.
@@ -67,15 +68,11 @@ func awaitProduceResult(ctx context.Context, seeds []string, topic string, want 
 		return err
 	}
 	defer client.Close()
-	for {
+	return wait.Until(ctx, 100*time.Millisecond, func() error {
 		err := client.ProduceSync(ctx, &kgo.Record{Topic: topic, Value: make([]byte, 4000)}).FirstErr()
-		if errors.Is(err, want) {
-			return nil
-		}
-		select {
-		case <-ctx.Done():
+		if !errors.Is(err, want) {
 			return fmt.Errorf("a record of 4,000 bytes: got %s, want %s", fmt.Sprint(err), fmt.Sprint(want))
-		case <-time.After(100 * time.Millisecond):
 		}
-	}
+		return nil
+	})
 }

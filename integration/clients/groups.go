@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/wait"
 )
 
 // GroupChecks are the names of all checks of a group, in the order of the columns.
@@ -283,18 +284,13 @@ func (g *groupRound) state(ctx context.Context) (string, int) {
 
 // until polls until done returns true.
 func (g *groupRound) until(ctx context.Context, done func() (bool, error)) error {
-	tick := time.NewTicker(100 * time.Millisecond)
-	defer tick.Stop()
-	for {
-		if ok, err := done(); ok || err != nil {
-			return err
+	return wait.Until(ctx, 100*time.Millisecond, func() error {
+		ok, err := done()
+		if !ok && err == nil {
+			return errors.New("the group has not reached the expected state")
 		}
-		select {
-		case <-tick.C:
-		case <-ctx.Done():
-			return ctx.Err()
-		}
-	}
+		return wait.Final(err)
+	})
 }
 
 // fault returns why a member has ended by itself.
@@ -502,7 +498,7 @@ func (g *groupRound) stop(s syscall.Signal) error {
 	var first error
 	for _, p := range g.members {
 		p.stopping.Store(true)
-		_ = p.cmd.Process.Signal(s)
+		_ = p.process.Signal(s)
 	}
 	for _, p := range g.members {
 		if err := p.end(s, g.limit); first == nil {

@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/wait"
 )
 
 // newMarkedTopics writes n quorum topics: a record, the epoch marker of a rule change, more records, and that of an election.
@@ -68,17 +69,13 @@ func (c *sparseTopic) changeRule(ctx context.Context, rule string) error {
 func (c *sparseTopic) waitEnd(ctx context.Context, atLeast int64) error {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	for {
+	return wait.Until(ctx, 50*time.Millisecond, func() error {
 		listed, err := kadm.NewClient(c.client).ListEndOffsets(ctx, c.topic)
 		end, ok := listed.Lookup(c.topic, 0)
-		if err = errors.Join(err, end.Err); err == nil && ok && end.Offset >= atLeast {
-			c.end = end.Offset
-			return nil
+		if err != nil || end.Err != nil || !ok || end.Offset < atLeast {
+			return errors.Join(fmt.Errorf("%s does not reach offset %d", c.topic, atLeast), err, end.Err)
 		}
-		select {
-		case <-time.After(50 * time.Millisecond):
-		case <-ctx.Done():
-			return fmt.Errorf("%s does not reach offset %d: %w", c.topic, atLeast, errors.Join(err, ctx.Err()))
-		}
-	}
+		c.end = end.Offset
+		return nil
+	})
 }

@@ -12,6 +12,8 @@ import (
 	"sync/atomic"
 	"syscall"
 	"time"
+
+	"cordwood/integration/internal/proc"
 )
 
 // Membership is what a client needs to know to read as a member of a group.
@@ -101,7 +103,7 @@ func parseVerifiable(line string) ([]Event, bool) {
 // member is a running member.
 type member struct {
 	name     string
-	cmd      *exec.Cmd
+	process  *proc.Process
 	errs     bytes.Buffer  // standard error; readable after ended
 	ended    chan struct{} // closed when the process has ended and its events were told
 	stopping atomic.Bool   // it was told to end
@@ -110,21 +112,22 @@ type member struct {
 // startMember starts a member. onEvents is called with its events, in order, and with an error if it exits unexpectedly.
 func (c GroupClient) startMember(name string, m Membership, onEvents func(p *member, events []Event, fault error)) (*member, error) {
 	line := c.Command(m)
-	p := &member{name: name, cmd: exec.Command(line[0], line[1:]...), ended: make(chan struct{})}
-	p.cmd.Stderr = &p.errs
-	out, err := p.cmd.StdoutPipe()
+	p := &member{name: name, ended: make(chan struct{})}
+	cmd := exec.Command(line[0], line[1:]...)
+	cmd.Stderr = &p.errs
+	process, out, err := proc.StartPiped(cmd)
 	if err != nil {
 		return nil, err
 	}
-	if err := p.cmd.Start(); err != nil {
-		return nil, err
-	}
+	process.Name = name
+	p.process = process
 	parse := c.Parse
 	if parse == nil {
 		parse = parseEvent
 	}
 	go func() {
 		defer close(p.ended)
+		defer func() { _ = out.Close() }()
 		other := ""
 		for lines := bufio.NewReader(out); ; {
 			line, err := lines.ReadString('\n')
@@ -137,7 +140,7 @@ func (c GroupClient) startMember(name string, m Membership, onEvents func(p *mem
 				other = tail(other+line, 600)
 			}
 		}
-		if err := p.cmd.Wait(); !p.stopping.Load() {
+		if err := process.Err(); !p.stopping.Load() {
 			onEvents(p, nil, fmt.Errorf("%s ended by itself: %w: %s", name, err, tail(other+p.errs.String(), 1500)))
 		}
 	}()
@@ -147,15 +150,7 @@ func (c GroupClient) startMember(name string, m Membership, onEvents func(p *mem
 // end sends a signal and waits until the process has ended.
 func (p *member) end(s syscall.Signal, limit time.Duration) error {
 	p.stopping.Store(true)
-	_ = p.cmd.Process.Signal(s) // an error means that it has ended already
-	timer := time.NewTimer(limit)
-	defer timer.Stop()
-	select {
-	case <-p.ended:
-		return nil
-	case <-timer.C:
-		_ = p.cmd.Process.Kill()
-		<-p.ended
-		return fmt.Errorf("%s did not end within %v after %v", p.name, limit, s)
-	}
+	err := p.process.Stop(s, limit)
+	<-p.ended
+	return err
 }

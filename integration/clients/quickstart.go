@@ -16,6 +16,7 @@ import (
 	"time"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/proc"
 )
 
 const (
@@ -260,20 +261,13 @@ func (j firstJob) run(ctx context.Context, line, env []string) (took time.Durati
 	defer cancel()
 	cmd := exec.CommandContext(ctx, line[0], line[1:]...)
 	cmd.Env = append(os.Environ(), env...)
-	cmd.SysProcAttr = &syscall.SysProcAttr{Setpgid: true}
 	cmd.Cancel = func() error { return syscall.Kill(-cmd.Process.Pid, syscall.SIGKILL) }
-	out, in, err := os.Pipe()
-	if err != nil {
-		return 0, err
-	}
-	defer out.Close()
-	cmd.Stdout, cmd.Stderr = in, in
 	begun := time.Now()
-	err = cmd.Start()
-	in.Close()
+	p, out, err := proc.StartPiped(cmd)
 	if err != nil {
 		return 0, err
 	}
+	defer func() { _ = out.Close() }()
 	output, found := "", false
 	for lines := bufio.NewScanner(out); lines.Scan() && !found; output += lines.Text() + "\n" {
 		if lines.Text() == firstCall {
@@ -284,7 +278,7 @@ func (j firstJob) run(ctx context.Context, line, env []string) (took time.Durati
 			cancel()
 		}
 	}
-	ended := cmd.Wait()
+	ended := p.Err()
 	if !found {
 		return 0, fmt.Errorf("no line of the output matches %q: %w: %s", j.want, errors.Join(ended, ctx.Err()), tail(output, 1500))
 	}
