@@ -51,8 +51,7 @@ func TestDocsNameOnlyWhatExists(t *testing.T) {
 					t.Errorf("%s names the path %s, which does not exist", page, name)
 				}
 			case parts != nil && page == "ARCHITECTURE.md":
-				if !regexp.MustCompile(`(?m)^(?:type |\t)`+parts[1]+` (?:struct|interface)`).MatchString(code) ||
-					!regexp.MustCompile(`(?m)^(?:func \(\w+ \*?`+parts[1]+`\) |\t(?:\w+, )*)`+parts[2]+`\b`).MatchString(code) {
+				if !declaresMember(code, parts[1], parts[2]) {
 					t.Errorf("%s names %s, which does not exist", page, name)
 				}
 			}
@@ -70,4 +69,21 @@ func TestDocsNameOnlyWhatExists(t *testing.T) {
 			}
 		}
 	}
+}
+
+// declaresMember reports whether code declares a struct or interface type, and a method of it or a field with the given name.
+func declaresMember(code, typ, name string) bool {
+	return hasLine(code, typ, `^(?:type |\t)`+typ+` (?:struct|interface)`) &&
+		hasLine(code, name, `^(?:func \(\w+ \*?`+typ+`\) |\t(?:\w+, )*)`+name+`\b`)
+}
+
+// hasLine reports whether a line of text contains word and matches pattern. Searching for the word first is much faster.
+func hasLine(text, word, pattern string) bool {
+	re := regexp.MustCompile(pattern)
+	for line := range strings.Lines(text) {
+		if strings.Contains(line, word) && re.MatchString(line) {
+			return true
+		}
+	}
+	return false
 }

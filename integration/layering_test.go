@@ -138,9 +138,16 @@ func (p listed) path() string {
 	return strings.TrimPrefix(strings.TrimPrefix(p.ImportPath, module), "/")
 }
 
-// packages runs go list with these arguments.
+// listings holds the results of go list, by its arguments. The tests that use it do not run in parallel.
+var listings = map[string][]listed{}
+
+// packages runs go list with these arguments, once.
 func packages(t *testing.T, args ...string) []listed {
 	t.Helper()
+	key := strings.Join(args, " ")
+	if all, ok := listings[key]; ok {
+		return all
+	}
 	cmd := exec.Command("go", append([]string{"list", "-json=Dir,ImportPath,Export,GoFiles,Imports,Deps"}, args...)...)
 	cmd.Dir = ".."
 	out, err := cmd.Output()
@@ -160,6 +167,7 @@ func packages(t *testing.T, args ...string) []listed {
 	if len(all) < 5 {
 		t.Fatalf("go list named only %d packages", len(all))
 	}
+	listings[key] = all
 	return all
 }
 

@@ -1,6 +1,7 @@
 package mutant
 
 import (
+	"bytes"
 	"fmt"
 	"go/scanner"
 	"go/token"
@@ -46,7 +47,11 @@ func words(code []byte) []word {
 // find returns where the code old stands in a file.
 func find(file []byte, old string) []span {
 	same := func(a, b word) bool { return a.text == b.text }
-	in, want := words(file), words([]byte(old))
+	want := words([]byte(old))
+	if slices.ContainsFunc(want, func(w word) bool { return !bytes.Contains(file, []byte(w.text)) }) {
+		return nil // true of most files, and much cheaper than splitting them
+	}
+	in := words(file)
 	var found []span
 	for i := 0; i+len(want) <= len(in); i++ {
 		if slices.EqualFunc(in[i:i+len(want)], want, same) {
