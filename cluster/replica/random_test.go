@@ -180,9 +180,12 @@ func (w *walker) observe() {
 			continue
 		}
 		hw := p.log.HighWatermark()
-		require.LessOrEqual(w.t, hw, p.log.EndOffset(), "I6 at node %d", id)
-		require.GreaterOrEqual(w.t, hw, p.log.StartOffset(), "I6 at node %d", id)
-		require.LessOrEqual(w.t, hw, int64(len(w.ghost)), "I2: node %d takes more for committed than any leader did", id)
+		if start, end := p.log.StartOffset(), p.log.EndOffset(); hw < start || hw > end {
+			w.t.Fatalf("I6: node %d has high watermark %d, log %d to %d", id, hw, start, end)
+		}
+		if hw > int64(len(w.ghost)) {
+			w.t.Fatalf("I2: node %d has high watermark %d, but leaders committed only %d records", id, hw, len(w.ghost))
+		}
 	}
 }
 

@@ -146,7 +146,7 @@ func TestIndexEqualsSearchOfAllRules(t *testing.T) {
 				plain = slices.Delete(plain, i, i+1)
 			}
 		}
-		require.Equal(t, listed, before.All(), "rules never change")
+		require.True(t, slices.Equal(listed, before.All()), "a change of %v altered the earlier rules", r)
 		require.Equal(t, len(plain), rules.Len())
 		q := Question{Principal: pick("User:a", "User:c"), Host: pick("h", "i"), Operation: kmsg.ACLOperation(3 + rng.IntN(7)),
 			Kind: kmsg.ACLResourceTypeTopic, Name: pick("n", "name", "names", "other", "x")}

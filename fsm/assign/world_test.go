@@ -83,7 +83,11 @@ type spot struct {
 }
 
 func owners(members []Member) map[spot]int {
-	all := map[spot]int{}
+	total := 0
+	for m := range members {
+		total += count(members[m].Has)
+	}
+	all := make(map[spot]int, total)
 	for m := range members {
 		for _, parts := range members[m].Has {
 			for _, n := range parts.Partitions {

@@ -126,9 +126,9 @@ func (w *world) send(req kmsg.Request) Ticket {
 
 // response returns the response of a request, which must be there.
 func response[T kmsg.Response](w *world, t Ticket) T {
-	w.t.Helper()
 	resp, ok := w.responses[t]
 	if !ok {
+		w.t.Helper() // only here: random tests ask for a million responses
 		w.t.Fatalf("no answer to request %d yet", t)
 	}
 	return resp.(T)

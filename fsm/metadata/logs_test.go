@@ -29,7 +29,14 @@ type logs struct {
 	reportsOf int32 // leader epoch of the reports
 	late      []Command
 	reached   map[string]int
-	trace     []string // the newest steps, for people
+	trace     []traceStep // the newest steps, for people
+}
+
+// traceStep is formatted only after a failure. Commands and records are immutable, so it then still shows what happened.
+type traceStep struct {
+	format string
+	args   []any
+	after  *Partition
 }
 
 type logEntry struct {
@@ -103,15 +110,20 @@ func (l *logs) arrive(what string, cmd Command) bool {
 
 func (l *logs) note(format string, args ...any) {
 	const most = 40
-	l.trace = append(l.trace, fmt.Sprintf(format, args...)+fmt.Sprintf("\n\t-> %+v", l.rec()))
+	l.trace = append(l.trace, traceStep{format, args, l.rec()})
 	l.trace = l.trace[max(0, len(l.trace)-most):]
 }
 
 // must fails with the steps that led there.
 func (l *logs) must(ok bool, format string, args ...any) {
-	if !ok {
-		must(l.t, false, "%s\n%s", strings.Join(l.trace, "\n"), fmt.Sprintf(format, args...))
+	if ok {
+		return
 	}
+	var steps strings.Builder
+	for _, s := range l.trace {
+		fmt.Fprintf(&steps, "%s\n\t-> %+v\n", fmt.Sprintf(s.format, s.args...), s.after)
+	}
+	must(l.t, false, "%s%s", &steps, fmt.Sprintf(format, args...))
 }
 
 // see lets every process that is up act on the present record.

@@ -44,7 +44,7 @@ func (w *world) apply(cmd Command) Result {
 	w.index++
 	before := w.s.Image()
 	r, d := w.s.Apply(w.index, cmd)
-	require.Same(w.t, before, d.Old)
+	must(w.t, before == d.Old, "the delta of %T does not start at the previous image", cmd)
 	checkInvariants(w.t, d)
 	return r
 }
@@ -148,8 +148,8 @@ func encoded(t tb, s *State) []byte {
 
 // must is require without reflection, for what runs after every command.
 func must(t tb, ok bool, format string, args ...any) {
-	t.Helper()
 	if !ok {
+		t.Helper() // only here: it walks the stack, which costs more than any check
 		t.Errorf(format, args...)
 		t.FailNow()
 	}
@@ -157,7 +157,6 @@ func must(t tb, ok bool, format string, args ...any) {
 
 // checkInvariants holds what every command must leave true (replication: I1 and the shape of a record).
 func checkInvariants(t tb, d Delta) {
-	t.Helper()
 	for top := range d.New.Topics() {
 		for i, p := range top.Partitions {
 			must(t, p.ID == record.PartitionID{Topic: top.ID, Partition: int32(i)}, "partition %d of %s is %s", i, top.Name, p.ID)
@@ -171,7 +170,6 @@ func checkInvariants(t tb, d Delta) {
 }
 
 func checkRecord(t tb, i *Image, p *Partition) {
-	t.Helper()
 	byQuorum := p.Rule.ElectBy() == RuleQuorum
 	for _, id := range p.ISR {
 		observer := byQuorum && !p.votes(id)
@@ -197,7 +195,6 @@ func checkRecord(t tb, i *Image, p *Partition) {
 
 // checkChange requires one change at a time, and as members exactly the replicas of both sets and those being added.
 func checkChange(t tb, p *Partition) {
-	t.Helper()
 	under := 0
 	for _, is := range []bool{len(p.Adding) > 0, len(p.NewReplicas) > 0, p.Rule.Changing(), p.Durability == DurabilityMemoryToDisk} {
 		if is {
@@ -219,7 +216,6 @@ func checkChange(t tb, p *Partition) {
 }
 
 func checkStep(t tb, old, p *Partition) {
-	t.Helper()
 	must(t, p.LeaderEpoch >= old.LeaderEpoch && p.PartitionEpoch >= old.PartitionEpoch, "an epoch fell: %+v -> %+v", old, p)
 	otherLeader := p.Leader != old.Leader || p.LeaderBrokerEpoch != old.LeaderBrokerEpoch
 	left := slices.ContainsFunc(old.Members, func(m Replica) bool { return !p.IsReplica(m.ID) })
@@ -246,7 +242,6 @@ func checkStep(t tb, old, p *Partition) {
 
 // checkIndexes compares the image's indexes with what its topics say.
 func checkIndexes(t tb, i *Image) {
-	t.Helper()
 	hosted := map[int32]int{}
 	leaderless, total := 0, 0
 	for top := range i.Topics() {
