@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -16,9 +17,21 @@ import (
 
 const recordedAccessResponses = "../testdata/kafka-4.4.0/answers-access"
 
+// testUserCommands creates the test users. Hashing their passwords takes longer than a scenario, so all nodes share the commands.
+var testUserCommands = sync.OnceValues(func() (commands []*metadata.AlterUsers, err error) {
+	for _, name := range testUsers() {
+		cmd, err := api.NewUser(name, name, false)
+		if err != nil {
+			return nil, err
+		}
+		commands = append(commands, cmd)
+	}
+	return commands, nil
+})
+
 // startAccessNode starts one node as the Kafka that gave the recorded responses: without a login clients are a super user, and listeners
 // "login" and "short" require one. Passwords are equal to the names. skip moves the clock by which logins end.
-func startAccessNode(t *testing.T, users ...string) (s *transport.Server, skip func(time.Duration)) {
+func startAccessNode(t *testing.T, users []*metadata.AlterUsers) (s *transport.Server, skip func(time.Duration)) {
 	t.Helper()
 	c := apitest.New(t, 1)
 	var skipped atomic.Int64
@@ -37,13 +50,9 @@ func startAccessNode(t *testing.T, users ...string) (s *transport.Server, skip f
 	}
 	node.Access = api.AccessPolicy{Mode: api.AccessEnforce, Super: []string{access.Anonymous}}
 	c.Handlers.Login = login.NewChecker(func() login.Users { return c.Image() }, nil)
-	for _, name := range users {
-		cmd, err := api.NewUser(name, name, false)
-		if err != nil {
-			t.Fatal(err)
-		}
+	for _, cmd := range users {
 		if res, err := c.Propose(context.Background(), cmd); err != nil || res.Err != nil || res.Items[0] != nil {
-			t.Fatal("no user", name, err, res)
+			t.Fatal("no user", cmd.Users[0].Name, err, res)
 		}
 	}
 	return serve(t, c, listeners...), func(d time.Duration) { skipped.Add(int64(d)) }
@@ -55,11 +64,14 @@ func TestSASLAndACLsEqualThoseOfARealKafka(t *testing.T) {
 	for _, n := range chosen(accessScenarios, "") {
 		t.Run(n, func(t *testing.T) {
 			t.Parallel()
-			var users []string
-			if n != listsUsers {
-				users = testUsers()
+			users, err := testUserCommands()
+			if err != nil {
+				t.Fatal(err)
 			}
-			s, skip := startAccessNode(t, users...)
+			if n == listsUsers {
+				users = nil
+			}
+			s, skip := startAccessNode(t, users)
 			to := destination{addr: s.Addr("external").String(), logins: s.Addr("login").String(), shortLogins: s.Addr("short").String()}
 			r := to.run(n)
 			r.skip = skip

@@ -8,6 +8,7 @@ import (
 	"reflect"
 	"slices"
 	"strings"
+	"sync"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -38,6 +39,9 @@ type noting struct {
 	calls []string
 }
 
+// newTreasurer hashes the user's password once, because a test starts a cluster for every request and permission.
+var newTreasurer = sync.OnceValues(func() (*metadata.AlterUsers, error) { return api.NewUser("treasurer", "secret", false) })
+
 func newGuarded(t *testing.T) *guarded {
 	t.Helper()
 	w, groups := withGroups(t)
@@ -49,7 +53,7 @@ func newGuarded(t *testing.T) *guarded {
 	commit.Group = "billing-1"
 	w.Call(9, commit)
 	w.Call(1, joins("billing-1-live", "orders-1"))
-	user, err := api.NewUser("treasurer", "secret", false)
+	user, err := newTreasurer()
 	require.NoError(t, err)
 	for _, cmd := range []metadata.Command{user, &metadata.AlterGroupConfigs{Groups: []metadata.GroupConfigChange{
 		{Group: "billing-1", Set: map[string]string{metadata.SettingGroupSession: "50000"}},
