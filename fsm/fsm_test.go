@@ -196,6 +196,9 @@ func TestSnapshotAndRestOfLogEqualWholeLog(t *testing.T) {
 }
 
 func TestRejectsEveryDamagedSnapshot(t *testing.T) {
+	if testing.Short() {
+		t.Skip("exhaustive and sequential")
+	}
 	f := New(Options{})
 	f.ApplyBatch(script(t, 3, 30))
 	good := saved(t, f)

@@ -11,6 +11,7 @@ import (
 // TestLog_TruncatedBytesNeverReturn, whichever part of what was written since the cut the power takes: the log is always
 // one that was written. A memory topic's log is nowhere synced for its records. The process may end at any call of a cut.
 func TestLog_TruncatedBytesNeverReturn(t *testing.T) {
+	skipIfShort(t)
 	for name, cut := range map[string]struct {
 		to   int64
 		read bool // somebody holds the bytes

@@ -214,6 +214,7 @@ func contiguous(t testing.TB, l *Log) {
 }
 
 func TestCompactionKeepsTheNewestValueOfEveryKey(t *testing.T) {
+	skipIfShort(t)
 	for seed := range uint64(200) {
 		w := newCompactWorld(t, seed)
 		for range 150 {
@@ -266,6 +267,7 @@ func (f *hookFS) Remove(name string) error     { f.before(); return f.FS.Remove(
 func (f *hookFS) SyncDir(name string) error    { f.before(); return f.FS.SyncDir(name) }
 
 func TestInterruptedCompactionLosesNothing(t *testing.T) {
+	skipIfShort(t)
 	for seed := range uint64(10) {
 		w := newCompactWorld(t, seed)
 		hook := &hookFS{FS: w.mem, before: func() {}}
@@ -386,6 +388,7 @@ func TestEmptyValueIsNoTombstone(t *testing.T) {
 
 // TestCompactionGoesOnAfterCrashes ends the process or the power in the middle of one pass after another, and writes on each time.
 func TestCompactionGoesOnAfterCrashes(t *testing.T) {
+	skipIfShort(t)
 	for seed := range uint64(30) {
 		w := newCompactWorld(t, seed)
 		for range 25 {

@@ -116,6 +116,7 @@ func cutFile(t testing.TB, mem *vfs.Mem, name string, by int64) {
 // TestSegmentsCutAnywhereInTheLast200Bytes cuts the last and a sealed segment, of a clean and of a killed node, and checks
 // what each class of restart makes of it, that all before the cut is there, and that the rest can be had from the leader.
 func TestSegmentsCutAnywhereInTheLast200Bytes(t *testing.T) {
+	skipIfShort(t)
 	for _, clean := range []bool{true, false} {
 		b := buildLog(t, clean)
 		last := len(b.bases) - 1

@@ -153,6 +153,7 @@ func (s *faultStory) check(name string) {
 // directory goes offline; with ENOSPC it is full, unless an fsync failed; without a free handle it goes on. What was
 // acknowledged is there afterwards.
 func TestNoFailingDiskCallLosesAcknowledgedRecords(t *testing.T) {
+	skipIfShort(t)
 	count := newFaultStory(t)
 	if errs := count.run(); len(errs) > 0 {
 		t.Fatal(errs)

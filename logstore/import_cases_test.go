@@ -189,6 +189,7 @@ func (w importWorld) importStep() {
 
 // Compaction and crashes happen before and after promotion, and local producers use the ids of imported ones.
 func TestCompactionOfAnImportedLog(t *testing.T) {
+	skipIfShort(t)
 	for seed := range uint64(12) {
 		w := newImportWorld(t)
 		w.r = rand.New(rand.NewPCG(seed, 4))

@@ -31,6 +31,15 @@ func testConfig() LogConfig {
 	return c
 }
 
+// skipIfShort marks a test that repeats one sequential story over many seeds, crash points or flipped bits. The race detector makes it
+// many times slower and sees no concurrency in it that shorter tests lack, so make race passes -short. make test runs it.
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("exhaustive and sequential")
+	}
+}
+
 func newTestDir(t testing.TB) *testDir {
 	d := &testDir{t: t, now: time.UnixMilli(1_700_000_000_000)}
 	d.mem = vfs.NewMem(func() time.Time { return d.now })

@@ -69,6 +69,7 @@ func (s *snapping) SyncDir(name string) error {
 
 // TestNoMomentOfACrashLooksLikeDamage ends the process, or cuts the power, wherever a healthy log changes its files.
 func TestNoMomentOfACrashLooksLikeDamage(t *testing.T) {
+	skipIfShort(t)
 	d, cfg := newTestDir(t), testConfig()
 	cfg.Disk = true
 	l := d.create(0, cfg)

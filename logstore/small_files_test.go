@@ -147,6 +147,7 @@ func (u *usedDir) check(t *testing.T, r *restart, what string) {
 // TestStartRebuildsSmallFiles flips a bit in each byte of each small file, cuts it there, empties and removes it, and starts. No record
 // may be lost and no log trusted for more than it proves.
 func TestStartRebuildsSmallFiles(t *testing.T) {
+	skipIfShort(t)
 	const (
 		trusted = iota
 		checked // by the leaders: every log of the node

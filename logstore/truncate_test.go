@@ -11,6 +11,7 @@ import (
 // of a batch and inside one: the log either ends exactly where it does without the flip, or refuses as damaged with all it
 // has. The high watermark stands at the cut, so a cut that goes further would take what is committed.
 func TestLog_TruncationDistrustsCorruptHeaders(t *testing.T) {
+	skipIfShort(t)
 	for _, interval := range []int64{4096, 1} {
 		for _, records := range []int64{1, 2} {
 			flipHeaders(t, interval, records)

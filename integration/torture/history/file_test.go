@@ -59,6 +59,7 @@ func TestReadReturnsWhatWasWritten(t *testing.T) {
 }
 
 func TestTruncatedFileIsRejected(t *testing.T) {
+	skipIfShort(t)
 	whole := text(t, oneOfEach())
 	for n := range len(whole) - 1 { // without its last line feed it is whole
 		if _, err := Read(strings.NewReader(whole[:n])); !errors.Is(err, ErrCut) {
@@ -126,6 +127,7 @@ func TestReadErrorsNameTheLine(t *testing.T) {
 }
 
 func TestOverlongLinesAreRejected(t *testing.T) {
+	skipIfShort(t)
 	long := `{"fault":{"name":"` + strings.Repeat("x", MaxLine) + `"}}`
 	head, _, _ := strings.Cut(text(t, oneOfEach()), "\n")
 	if _, err := Read(strings.NewReader(head + "\n" + long)); !errors.Is(err, ErrLineTooLong) {

@@ -9,6 +9,15 @@ import (
 	"testing"
 )
 
+// skipIfShort marks a test that checks large or many histories in one goroutine. The race detector makes it many times slower and has
+// nothing to observe, so make race passes -short. make test runs it.
+func skipIfShort(t *testing.T) {
+	t.Helper()
+	if testing.Short() {
+		t.Skip("long and sequential")
+	}
+}
+
 func kindsOf(r Report) map[Kind]int {
 	kinds := map[Kind]int{}
 	for _, a := range r.Anomalies {
@@ -18,6 +27,7 @@ func kindsOf(r Report) map[Kind]int {
 }
 
 func TestHealthyHistoriesHaveNoAnomalies(t *testing.T) {
+	skipIfShort(t)
 	for seed := range uint64(200) {
 		h := Generate(Shape{Seed: seed, Transactions: seed%2 == 0, Ops: 50 + int(seed)*3, Processes: 2 + int(seed%5)})
 		if err := h.Validate(); err != nil {
@@ -76,6 +86,7 @@ func TestGeneratedHistoriesCoverAllFeatures(t *testing.T) {
 }
 
 func TestEveryPlantedAnomalyIsFound(t *testing.T) {
+	skipIfShort(t)
 	type asked struct {
 		seed uint64
 		ww   bool
@@ -125,6 +136,7 @@ func TestEveryPlantedAnomalyIsFound(t *testing.T) {
 }
 
 func TestCycleOverAWholeHistoryIsFoundQuickly(t *testing.T) {
+	skipIfShort(t)
 	h := Generate(Shape{Seed: 3, Ops: 20_000, Transactions: true})
 	if err := Plant(G1cRealtime, h, rand.New(rand.NewPCG(3, 3))); err != nil {
 		t.Fatal(err)
@@ -170,6 +182,7 @@ func TestAnomaliesArePlantedInTransactions(t *testing.T) {
 }
 
 func TestAnomalyOfOneRecordCausesNoOthers(t *testing.T) {
+	skipIfShort(t)
 	alone := []Kind{
 		G1c, G1cProcess, G1cRealtime, PrecommittedRead, WatermarkBack, EpochBack, CopiesDiffer, SentTwice, IntNonmonotonicSend,
 		IntSendSkip, NonmonotonicSend, Phantom, PollSkip, NonmonotonicPoll, IntPollSkip, Duplicate,
@@ -192,6 +205,7 @@ func TestAnomalyOfOneRecordCausesNoOthers(t *testing.T) {
 }
 
 func TestGeneratedHistoriesSurviveWritingAndReading(t *testing.T) {
+	skipIfShort(t)
 	for seed := range uint64(20) {
 		h := Generate(Shape{Seed: seed, Transactions: seed%2 == 0})
 		if again := Generate(Shape{Seed: seed, Transactions: seed%2 == 0}); !reflect.DeepEqual(h, again) {

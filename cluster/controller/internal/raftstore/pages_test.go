@@ -63,6 +63,9 @@ func whole(b []byte) (map[string]string, error) {
 // Only what is in no page's structure may change unseen, and of that all that matters has a checksum: bytes of entries, whose
 // sums and indexes are looked at where raft reads them, and when they were appended.
 func TestDetectsEveryFlippedBitOfRaftFile(t *testing.T) {
+	if testing.Short() {
+		t.Skip("exhaustive and sequential")
+	}
 	dir := storeDir(t)
 	b, err := os.ReadFile(filepath.Join(dir, File))
 	require.NoError(t, err)
@@ -82,7 +85,7 @@ func TestDetectsEveryFlippedBitOfRaftFile(t *testing.T) {
 		case err != nil:
 			require.ErrorIs(t, err, ErrDamaged)
 			found++
-		case fmt.Sprint(got) == fmt.Sprint(want):
+		case maps.Equal(got, want):
 			same++
 		default:
 			require.Len(t, got, len(want), "byte %d", at)

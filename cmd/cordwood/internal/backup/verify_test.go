@@ -38,6 +38,9 @@ func (m memory) List(_ context.Context, dir string) (entries []store.Entry, err 
 func (m memory) Get(_ context.Context, key string, _ int64) ([]byte, error) { return m.data[key], nil }
 
 func TestVerifyDetectsEveryFlippedBit(t *testing.T) {
+	if testing.Short() {
+		t.Skip("exhaustive and sequential")
+	}
 	w := newWorld(t)
 	require.NoError(t, w.cluster.CreateTopic("unlisted", 1, nil))
 	w.produce("unlisted", "x")
