@@ -320,7 +320,11 @@ func awaitRestoreSuspected(t *testing.T, n *harness.Node) {
 func copyData(t *testing.T, n *harness.Node) string {
 	t.Helper()
 	to := filepath.Join(t.TempDir(), fmt.Sprintf("copy-%d", n.ID))
-	e2e.Exec(t, "cp", "-a", n.DataDir(), to)
+	e2e.Await(t, 10*time.Second, "a copy during which the node renames no temporary file", func() error {
+		require.NoError(t, os.RemoveAll(to))
+		out, err := exec.Command("cp", "-a", n.DataDir(), to).CombinedOutput()
+		return e2e.Check(err == nil, err, string(out))
+	})
 	return to
 }
 
