@@ -195,6 +195,10 @@ func closeAtOnce(t *testing.T, n *harness.Node) {
 	resp, err := waiting.Wait(t.Context())
 	require.NoError(t, err)
 	require.Zero(t, errorOf(resp))
+	second.generation = resp.(*kmsg.JoinGroupResponse).Generation
+	for _, m := range []*reader{first, second} { // or the group would be emptied during a later subtest
+		require.Zero(t, m.sync("read").ErrorCode)
+	}
 
 	storm(3, "crowd of old clients") // these are members as soon as they ask
 	alone := newReader(t, n, "crowd of old clients")
