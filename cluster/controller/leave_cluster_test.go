@@ -18,14 +18,9 @@ import (
 // have another controller.
 func TestControllerLeavesOnceItsPartitionsHaveLeaders(t *testing.T) {
 	t.Parallel()
-	tc := newTestCluster(t, 3, func(o *Options) { o.SessionTimeout = time.Hour })
-	for _, n := range tc.nodes {
-		n.start()
-	}
-	tc.awaitVoters(1, 2, 3)
+	tc, old := startPatient(t, 3, func(o *Options) { o.SessionTimeout = time.Hour })
 	b1, b2, b3 := threeBrokers(t, tc)
 	brokers := map[int32]*testBroker{1: b1, 2: b2, 3: b3}
-	old := tc.awaitController()
 	mine, second, third := brokers[old.id], brokers[old.id%3+1], brokers[(old.id+1)%3+1]
 	id := createQuorum(tc, "q", 1, mine, second, third)[0]
 	second.setMute(true)
