@@ -88,7 +88,8 @@ var rules = []rule{
 		"integration/dev integration/harness integration/lab integration/torture/",
 		"commands start things and print answers, and use only those parts of integration that ship with the binary"},
 	{"integration/harness", "logstore/vfs", "it ships with the binary, and knows a node only as a process"},
-	{"integration/torture/", "integration/torture/ integration/harness transport/certs transport/client logstore/record logstore/vfs configs",
+	{"integration/torture/", "integration/torture/ integration/harness integration/internal/ " +
+		"transport/certs transport/client logstore/record logstore/vfs configs",
 		"it ships with the binary, and judges a cluster from outside, like any client"},
 	{"integration/lab", "integration/harness integration/torture/ transport/client transport/console logstore/vfs",
 		"it ships with the binary, and breaks a cluster from outside"},

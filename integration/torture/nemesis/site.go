@@ -10,7 +10,7 @@ import (
 	"sync"
 	"time"
 
-	"cordwood/integration/harness"
+	"cordwood/integration/internal/wait"
 )
 
 // Options configure a Site.
@@ -276,14 +276,4 @@ func each(ids []int, f func(id int) error) error {
 const pollInterval = 200 * time.Millisecond
 
 // eventually calls f until it returns nil. If ctx ends first, it returns the last error of f.
-func eventually(ctx context.Context, f func() error) error {
-	for {
-		err := f()
-		if err == nil {
-			return nil
-		}
-		if harness.Sleep(ctx, pollInterval) != nil {
-			return fmt.Errorf("%w: %w", ctx.Err(), err)
-		}
-	}
-}
+func eventually(ctx context.Context, f func() error) error { return wait.Until(ctx, pollInterval, f) }

@@ -5,7 +5,7 @@ import (
 	"context"
 	"crypto/tls"
 	"encoding/binary"
-	"io"
+	"math"
 	"net"
 	"os"
 	"slices"
@@ -16,6 +16,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/integration/internal/frame"
 )
 
 // delayer delays requests of one transactional producer, as a network can. It takes a request away from the client together with its
@@ -150,14 +152,11 @@ func (c *framedConn) Read(b []byte) (n int, err error) {
 func (c *framedConn) readFrame() ([]byte, error) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	var frame bytes.Buffer
-	if _, err := io.CopyN(&frame, c.Conn, 4); err != nil {
+	response, err := frame.Read(c.Conn, math.MaxInt32)
+	if err != nil {
 		return nil, err
 	}
-	if _, err := io.CopyN(&frame, c.Conn, int64(binary.BigEndian.Uint32(frame.Bytes()))); err != nil {
-		return nil, err
-	}
-	return frame.Bytes(), nil
+	return response, nil
 }
 
 // heldRequest is a request that the broker has not received yet.
