@@ -27,6 +27,7 @@ TAGGED   = go test -tags "hashicorpmetrics integration" -vet=off -count 1 -timeo
 E2E      = -v -target $@ -parallel $(AT_ONCE) -rounds $(ROUNDS) -seed $(SEED)
 LOOP     = $(TAGGED) ./integration/loops $(E2E)
 PARALLEL = -p 4 -parallel 8
+SEQUENTIAL = configs|fsm/.*|integration|integration/sim|integration/mutant|logstore/record|transport/dialect
 export COMPOSE ?= $(if $(shell command -v docker-compose),docker-compose,docker compose)
 OVERRIDES = $(if $(filter 1,$(DEV)),:configs/docker/compose.dev.yml)$(if $(filter 1,$(MONITORING)),:configs/docker/compose.monitoring.yml)
 PROMETHEUS ?= prometheus
@@ -53,8 +54,9 @@ install: ## install cordwood into GOBIN
 	go install -buildvcs=false -ldflags "$(LDFLAGS)" ./cmd/cordwood
 
 .PHONY: test
+# GOGC saves the compiler and the tests a fifth of their CPU time. It is not exported, because a node would obey it too.
 test: ## run the unit tests; needs nothing but Go
-	@go run ./integration/internal/progress -vet=off $(PARALLEL) ./...
+	@GOGC=400 go run ./integration/internal/progress -vet=off $(PARALLEL) ./...
 
 .PHONY: demo
 demo: build ## start three nodes, kill the leader, show that nothing is lost
@@ -90,8 +92,8 @@ lint: ## check formatting, vet, run the linters
 	  $$linter run ./... && $$linter run --enable-only errcheck --new-from-rev 02c3329 ./...
 
 .PHONY: race
-race: ## run the unit tests under the race detector, except in packages that start no goroutines
-	CGO_ENABLED=1 go test -vet=off -race -parallel 4 $$(go list ./... | grep -Evx 'cordwood/(integration|integration/sim|fsm/.*)')
+race: ## run the unit tests under the race detector, except exhaustive sequential ones and packages that start no goroutines
+	CGO_ENABLED=1 GOGC=400 go test -vet=off -race -short $(PARALLEL) $$(go list ./... | grep -Evx 'cordwood/($(SEQUENTIAL))')
 
 .PHONY: integration
 integration: ROUNDS = 0
