@@ -28,7 +28,7 @@ func describeData(disk vfs.FS, dir string) (string, error) {
 	if err != nil {
 		return "", err
 	}
-	defer f.Close()
+	defer func() { _ = f.Close() }()
 	properties := map[string]string{}
 	for sc := bufio.NewScanner(io.NewSectionReader(f, 0, propertiesMax)); sc.Scan(); {
 		if k, v, ok := strings.Cut(sc.Text(), "="); ok {
