@@ -4,6 +4,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/fsm/metadata"
 )
@@ -95,5 +97,28 @@ func TestS66_GroupsAreLoadedWhenTheWholeLogIsCommitted(t *testing.T) {
 		w.advance(a, a.groups.shard)
 		require.Zero(t, w.Counts["offset fetched"], "it may still be lost")
 		require.False(t, c.open.waits())
+	})
+}
+
+// TestS66b_SecondJoinGroupFailsTheFirst: a member repeats its JoinGroup while the rebalance waits for another member.
+func TestS66b_SecondJoinGroupFailsTheFirst(t *testing.T) {
+	grouped(t, func(t *testing.T, w *World, _ *consumer) {
+		var responses []*kmsg.JoinGroupResponse
+		join := func(memberID string) {
+			req := &kmsg.JoinGroupRequest{Version: 4, Group: "members", MemberID: memberID, ProtocolType: "consumer",
+				SessionTimeoutMillis: 10_000, RebalanceTimeoutMillis: 10_000, Protocols: []kmsg.JoinGroupRequestProtocol{{Name: "range"}}}
+			w.post(w.node(A), new(*request), req, req.Group, func(_ *request, resp kmsg.Response) {
+				responses = append(responses, resp.(*kmsg.JoinGroupResponse))
+			})
+			w.coordinates()
+		}
+		join("")
+		join("") // this member never uses its id
+		require.Len(t, responses, 2)
+		join(responses[0].MemberID)
+		require.Len(t, responses, 2, "the rebalance waits")
+		join(responses[0].MemberID)
+		require.Len(t, responses, 3)
+		require.Equal(t, kerr.RebalanceInProgress.Code, responses[2].ErrorCode)
 	})
 }
