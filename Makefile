@@ -17,7 +17,7 @@ BUDGET  ?= 5m
 MUTANTS ?=
 CASES   ?=
 SAMPLE  ?= 0
-AT_ONCE ?= 6
+AT_ONCE ?= 4
 FUZZ_FOR ?= 10s
 FUZZERS ?=
 PAGE    ?=
@@ -293,7 +293,6 @@ backup-kafka: build ## back up a real Kafka and restore it into Cordwood (needs 
 	$(LOOP) -run TestBackupOfKafka -kafka "$(CURDIR)/$(KAFKA)"
 
 .PHONY: mirror-kafka
-mirror-kafka: AT_ONCE = 4
 mirror-kafka: build ## mirror a real Kafka that loses, deletes and compacts records (needs Java and Maven)
 	$(KAFKA) install
 	$(LOOP) -run 'TestMirrorSource|TestMirrorCrossesHugeGaps' -kafka "$(CURDIR)/$(KAFKA)"

@@ -46,6 +46,7 @@ func TestPlacementObeysLimits(t *testing.T) {
 	c.CLI("node", "drain", "2").RequireExit(0)
 	c.CLI("node", "drain", "3").RequireExit(0)
 	c.CLI("topic", "create", "t", "-p", "2", "-r", "1").RequireExit(0)
+	c.AwaitTopic("t")
 	require.Equal(t, []int32{4}, moveOf(t, c, "t/0").Replicas, "the other nodes are drained")
 	require.Equal(t, []int32{4}, moveOf(t, c, "t/1").Replicas)
 	fillEvenly(t, c, "t", 8<<20)
@@ -58,7 +59,10 @@ func TestPlacementObeysLimits(t *testing.T) {
 	require.Contains(t, c.CLI("health").Output(), "node 3 has paused")
 	require.EqualValues(t, 1, e2e.Metric(t, tight, "cordwood_paused_copies"))
 	c.CLI("partition", "move", "t/0", "--cancel").RequireExit(0)
-	require.NotContains(t, c.CLI("health").Output(), client.CopyPaused)
+	e2e.Await(t, 10*time.Second, "node 3 applies the cancellation", func() error {
+		health := c.CLI("health")
+		return e2e.Check(!strings.Contains(health.Output(), client.CopyPaused), health)
+	})
 
 	began := time.Now()
 	c.CLI("topic", "alter", "t", "-r", "2", "--throttle", "2MiB").RequireExit(0)
@@ -69,6 +73,7 @@ func TestPlacementObeysLimits(t *testing.T) {
 	require.Greater(t, time.Since(began), 3*time.Second, "8 MiB at 2 MiB/s")
 
 	c.CLI("topic", "create", "only", "-p", "1", "-r", "1", "-c", "recovery.policy=manual").RequireExit(0)
+	c.AwaitTopic("only")
 	fillEvenly(t, c, "only", 1<<20)
 	lost := c.Node(int(moveOf(t, c, "only/0").Replicas[0]))
 	require.NoError(t, lost.Kill())

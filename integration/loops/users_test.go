@@ -100,6 +100,7 @@ func TestSuggestsRulesFromWhatAllNodesRefused(t *testing.T) {
 	c := e2e.Start(t, 3, e2e.WithSASL(t))
 	password := e2e.SecretFile(t, "secret")
 	c.CLI("user", "add", "bob", "--new-password-file", password).RequireExit(0)
+	c.AwaitMetadata()
 	bob := []string{"--user", "bob", "--password-file", password}
 	for _, n := range c.Nodes {
 		denied := c.CLI(append(bob, "-b", n.More["login"], "user", "list")...).RequireExit(6)
@@ -113,6 +114,7 @@ func TestSuggestsRulesFromWhatAllNodesRefused(t *testing.T) {
 	require.GreaterOrEqual(t, s.Refusals, 3)
 	require.Equal(t, []string{"cordwood acl add --user bob --operation describe --cluster"}, s.Commands)
 	c.CLI("acl", "add", "--user", "bob", "--operation", "describe", "--cluster").RequireExit(0)
+	c.AwaitMetadata()
 	c.CLI(append(bob, "-b", c.Nodes[1].More["login"], "user", "list")...).RequireExit(0)
 	require.Empty(t, c.CLI("acl", "suggest").RequireExit(0).Stdout)
 }

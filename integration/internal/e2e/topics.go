@@ -2,6 +2,7 @@ package e2e
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"fmt"
 	"slices"
@@ -52,6 +53,15 @@ func (c *Cluster) AwaitTopic(topic string) {
 	for _, n := range c.Answering() {
 		AwaitPartitions(c.t, n, topic, 30*time.Second, "the topic", func(client.Partition) bool { return true })
 	}
+}
+
+// AwaitMetadata waits until every node that responds has applied the changes made so far. A command returns when one node has, and
+// the next command may ask another. Nodes apply changes in order, so a temporary topic serves as the barrier.
+func (c *Cluster) AwaitMetadata() {
+	c.t.Helper()
+	barrier := "barrier-" + rand.Text()
+	c.CreateTopic(barrier, 1)
+	c.DeleteTopic(barrier)
 }
 
 // Partitions returns the partitions of a topic as `cordwood topic describe` reports them, so without Info.
