@@ -158,7 +158,7 @@ func TestCommittedOffsetsNeverGoBack(t *testing.T) {
 	defer cancel()
 	// working waits until every group has had a response since a time, and returns how long the last one took.
 	working := func(since time.Time) (longest time.Duration) {
-		e2e.Await(t, 60*time.Second, "an answer for every group", func() error {
+		e2e.Await(t, 60*time.Second, "a response for every group", func() error {
 			longest = 0
 			for _, g := range all {
 				longest = max(longest, time.Unix(0, g.done.Load()).Sub(since))

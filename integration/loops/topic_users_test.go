@@ -83,7 +83,7 @@ func TestUsersOfATopic(t *testing.T) {
 		e2e.AwaitFenced(t, c.Nodes[0], c.Nodes[2], 30*time.Second)
 	}
 	require.NoError(t, c.Nodes[2].Start())
-	e2e.Await(t, 30*time.Second, "the answer of the node that was killed", func() error {
+	e2e.Await(t, 30*time.Second, "a response from the node that was killed", func() error {
 		u = usersOf(t, c, "idle")
 		return e2e.Check(len(u.Silent) == 0, u)
 	})
