@@ -92,8 +92,9 @@ lint: ## check formatting, vet, run the linters
 	  $$linter run ./... && $$linter run --enable-only errcheck --new-from-rev 02c3329 ./...
 
 .PHONY: race
+# The detector makes tests ten times slower. With more packages at once, they would starve each other into timeouts.
 race: ## run the unit tests under the race detector, except exhaustive sequential ones and packages that start no goroutines
-	CGO_ENABLED=1 GOGC=400 go test -vet=off -race -short $(PARALLEL) $$(go list ./... | grep -Evx 'cordwood/($(SEQUENTIAL))')
+	CGO_ENABLED=1 GOGC=400 go test -vet=off -race -short -p 2 -parallel 8 $$(go list ./... | grep -Evx 'cordwood/($(SEQUENTIAL))')
 
 .PHONY: integration
 integration: ROUNDS = 0

@@ -75,6 +75,7 @@ var rules = []rule{
 	{logmsg, "", "every package that logs may import it"},
 	{"configs", "", "every part gets its settings as plain values"},
 
+	{"cmd/cordwood/internal/kfaketest", "", "it only wraps a listener"},
 	{"cmd/cordwood/internal/store", "", "it stores objects without interpreting them"},
 	{"cmd/cordwood/internal/logcopy", "transport/client transport/dialect fsm/access fsm/metadata fsm/partition logstore/record",
 		"it copies between clusters as a client, and does not know what a backup or a mirror is"},

@@ -33,9 +33,10 @@ func produce9() kmsg.Request {
 }
 
 func TestThrottledClientGetsAResponseAtOnceAndReadLater(t *testing.T) {
-	const throttle = 300 * time.Millisecond
+	const throttle = 2 * time.Second // far longer than a busy machine delays a response
 	for name, waits := range map[string]bool{"answered by the handler": false, "answered after a wait": true} {
 		t.Run(name, func(t *testing.T) {
+			t.Parallel()
 			reg := prometheus.NewRegistry()
 			srv := start(t, throttling(throttle, waits), func(o *transport.Options) { o.Registerer = reg })
 			c, other := dialRaw(t, srv, "external"), dialRaw(t, srv, "external")

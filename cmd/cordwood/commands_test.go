@@ -321,6 +321,9 @@ func TestCompletionOffersTopicsAndStaysSilentWithoutACluster(t *testing.T) {
 	if r := cordwood(t, f.Addr, "", "__complete", "topic", "delete", ""); r.code != 0 || !strings.HasPrefix(r.out, "orders\npayments\n") {
 		t.Errorf("%+v", r)
 	}
+	raised := completionTimeout
+	defer func() { completionTimeout = raised }()
+	completionTimeout = defaultCompletionTimeout // no other test runs, because this one is not parallel
 	start := time.Now()
 	if r := cordwood(t, "127.0.0.1:1", "", "__complete", "topic", "describe", ""); r.code != 0 || strings.Contains(r.out, "orders") ||
 		time.Since(start) > 3*time.Second {

@@ -9,8 +9,10 @@ import (
 	"cordwood/transport/client"
 )
 
-// completionTimeout is how long a shell waits for names.
-const completionTimeout = 300 * time.Millisecond
+const defaultCompletionTimeout = 300 * time.Millisecond
+
+// completionTimeout is how long a shell waits for names. Tests raise it, so that what they are offered does not depend on the machine.
+var completionTimeout = defaultCompletionTimeout
 
 // completeTopics offers topic names to a shell.
 func (a *app) completeTopics(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {

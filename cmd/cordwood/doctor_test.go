@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"cordwood/cmd/cordwood/internal/kfaketest"
 	"cordwood/transport/client"
 )
 
@@ -49,7 +50,8 @@ func TestDoctorPassesNoCheckWithoutACluster(t *testing.T) {
 // Kafka 2.7 has none of DescribeCluster, DescribeTopicPartitions and ApiVersions v5.
 func TestDoctorChecksAnOldKafkaAsFarAsItCan(t *testing.T) {
 	t.Parallel()
-	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.MaxVersions(kversion.V2_7_0()), kfake.SeedTopics(1, "orders"))
+	kafka, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.MaxVersions(kversion.V2_7_0()), kfake.SeedTopics(1, "orders"),
+		kfake.ListenFn(kfaketest.Listen))
 	require.NoError(t, err)
 	defer kafka.Close()
 	address := kafka.ListenAddrs()[0]

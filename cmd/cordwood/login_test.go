@@ -27,6 +27,7 @@ func TestMain(m *testing.M) {
 		os.Unsetenv(name)
 	}
 	os.Setenv("XDG_CONFIG_HOME", "/nonexistent")
+	completionTimeout = 20 * time.Second
 	os.Exit(m.Run())
 }
 

@@ -5,6 +5,7 @@ import (
 	"context"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 	"time"
@@ -30,8 +31,14 @@ func cordwoodCtx(ctx context.Context, brokers, in string, args ...string) result
 		args = append([]string{"-b", brokers}, args...)
 	}
 	code := run(ctx, args, strings.NewReader(in), &out, &errOut)
-	return result{code, out.String(), errOut.String()}
+	if code == exitUnreachable {
+		return result{code, out.String(), errOut.String()}
+	}
+	return result{code, out.String(), slowSeedNote.ReplaceAllString(errOut.String(), "")}
 }
+
+// slowSeedNote is printed whenever a busy machine delays the first response by a second, so no test can expect its absence.
+var slowSeedNote = regexp.MustCompile(`(?m)^\S+ does not respond: trying for \S+ \(--timeout\)\n`)
 
 // golden compares with a file of testdata; UPDATE_GOLDEN=1 writes it.
 func golden(t *testing.T, name, got string) {

@@ -135,6 +135,9 @@ func TestOlderControllerDoesNotHideTheRemedy(t *testing.T) {
 
 // A request of some kilobytes must not keep a processor busy for minutes.
 func TestManyRefusedTopicsTakeLittleTime(t *testing.T) {
+	if testing.Short() {
+		t.Skip("the time says nothing under the race detector")
+	}
 	w := apitest.New(t, 1)
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.TimeoutMillis = 60_000

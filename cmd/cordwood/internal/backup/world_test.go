@@ -15,6 +15,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/cmd/cordwood/internal/kfaketest"
 	"cordwood/cmd/cordwood/internal/logcopy"
 	"cordwood/cmd/cordwood/internal/store"
 	"cordwood/logstore/record"
@@ -32,7 +33,7 @@ type world struct {
 }
 
 func newWorld(t *testing.T) *world {
-	cluster, err := kfake.NewCluster(kfake.NumBrokers(2))
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.ListenFn(kfaketest.Listen))
 	require.NoError(t, err)
 	t.Cleanup(cluster.Close)
 	require.NoError(t, cluster.CreateTopic("t", 2, nil))

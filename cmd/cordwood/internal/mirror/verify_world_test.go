@@ -1,10 +1,7 @@
 package mirror
 
 import (
-	"bytes"
 	"fmt"
-	"io"
-	"net"
 	"strings"
 	"testing"
 	"time"
@@ -14,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/cmd/cordwood/internal/kfaketest"
 	"cordwood/cmd/cordwood/internal/logcopy"
 	"cordwood/fsm/metadata"
 	"cordwood/transport/client"
@@ -49,7 +47,7 @@ func newVerifyWorld(t *testing.T, policy string) *verifyWorld {
 }
 
 func newVerifyCluster(t *testing.T, policy string) *verifyCluster {
-	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ListenFn(listenWithoutHTTP))
+	cluster, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ListenFn(kfaketest.Listen))
 	require.NoError(t, err)
 	t.Cleanup(cluster.Close)
 	configs := map[string]string{"cleanup.policy": policy, "delete.retention.ms": "0", "retention.ms": "-1"}
@@ -60,34 +58,6 @@ func newVerifyCluster(t *testing.T, policy string) *verifyCluster {
 	require.NoError(t, err)
 	t.Cleanup(c.Close)
 	return &verifyCluster{cluster, t, logcopy.NewConn(c, time.Minute)}
-}
-
-// listenWithoutHTTP ends connections that begin with an HTTP request. client.Connect sends one to a seed that is slow to respond, as it
-// is on a busy machine, and kfake would take "HEAD" for a size and allocate 1.2 GB.
-func listenWithoutHTTP(network, address string) (net.Listener, error) {
-	l, err := net.Listen(network, address)
-	return kafkaListener{l}, err
-}
-
-type kafkaListener struct{ net.Listener }
-
-func (l kafkaListener) Accept() (net.Conn, error) {
-	conn, err := l.Listener.Accept()
-	return &kafkaConn{Conn: conn}, err
-}
-
-type kafkaConn struct {
-	net.Conn
-	begun bool
-}
-
-func (c *kafkaConn) Read(b []byte) (int, error) {
-	n, err := c.Conn.Read(b)
-	if !c.begun && bytes.HasPrefix(b[:n], []byte("HEAD")) {
-		return 0, io.EOF
-	}
-	c.begun = true
-	return n, err
 }
 
 // verifyRecord reads key=value; a key alone is a tombstone. A value that ends with + is so large that a fetch holds only two.
