@@ -34,6 +34,7 @@ type produceOptions struct {
 	delivery    time.Duration
 	tombstone   bool
 	nullMarker  string
+	create      bool
 
 	hasMarker bool // --null-marker was given, possibly empty
 	perSecond float64
@@ -78,8 +79,11 @@ func newProduceCommand(a *app) *cobra.Command {
 			"bytes of its value, padded to --size. Without --count each line of standard input is a record.\n\n" +
 			"A blank line is an empty value. To delete a key of a compacted topic, write a null value with --tombstone or --null-marker.\n" +
 			"Input that consists of blank lines alone also writes null values.\n\n" +
-			"--acks N with N of 2 or more waits for that many replicas. Such a record has no sequence number, so it is not retried\n" +
-			"once it may have been written. With --acks 0 or 1 a retry can write a record twice.",
+			"--acks N with N of 2 or more waits for N replicas. If N reaches both a majority and min.insync.replicas, it also waits for\n" +
+			"the commit, because under the isr rule a replica that lacks an uncommitted record may be elected. So with three replicas\n" +
+			"and the defaults, --acks 2 waits exactly as all does. To leave a slow replica behind safely, give the topic the quorum rule.\n\n" +
+			"A record with such a count has no sequence number, so it is not retried once it may have been written. With --acks 0 or 1\n" +
+			"a retry can write a record twice.",
 		Example: "  cordwood produce orders --count 2000 --rate 200/s --acks all --tag run1 --acked run1.acked\n" +
 			"  echo hello | cordwood produce orders -k greeting\n  cordwood produce orders -k greeting --tombstone",
 		ValidArgsFunction: a.completeTopics,
@@ -98,6 +102,7 @@ func newProduceCommand(a *app) *cobra.Command {
 	f.StringVar(&o.tag, "tag", "", "Prefix of record ids (default: random)")
 	f.StringVar(&o.ackedFile, "acked", "", "File to append partition, offset and id of each acknowledged record to")
 	f.StringVarP(&o.key, "key", "k", "", "Key; {n} stands for the record's number")
+	f.BoolVar(&o.create, "create", false, "Create the topic with the cluster's defaults if it does not exist")
 	f.BoolVar(&o.tombstone, "tombstone", false, "Write one record, or --count records, with a null value; standard input is not read")
 	f.StringVar(&o.nullMarker, "null-marker", "", "Line of standard input that stands for a null value, such as NULL")
 	f.StringArrayVarP(&o.headers, "header", "H", nil, "Header, key=value; may be repeated")

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/transport/client"
@@ -26,6 +27,10 @@ func (a *app) openSink(ctx context.Context, o *produceOptions) (sink, error) {
 	lookupCtx, cancel := context.WithTimeout(ctx, a.timeout)
 	defer cancel()
 	leaders, err := c.Leaders(lookupCtx, o.topic)
+	var missing *client.NoTopicError
+	if o.create && errors.As(err, &missing) {
+		leaders, err = a.createMissingTopic(lookupCtx, c, o.topic)
+	}
 	if err == nil && o.partition >= 0 {
 		err = leaders.Check(o.topic, o.partition)
 	}
@@ -37,6 +42,30 @@ func (a *app) openSink(ctx context.Context, o *produceOptions) (sink, error) {
 		return newCountSink(c, o, leaders), nil
 	}
 	return &kgoSink{c: c}, nil
+}
+
+// createMissingTopic creates a topic with the cluster's defaults, unless another client is faster, and waits until a node knows it.
+func (a *app) createMissingTopic(ctx context.Context, c *client.Client, topic string) (*client.Leaders, error) {
+	results, err := c.CreateTopics(ctx, []client.NewTopic{{Name: topic, Partitions: -1, Replication: -1}}, client.ChangeOptions{})
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range results {
+		switch {
+		case t.Err == nil:
+			a.note("created %s with %s of %s", t.Name, count(int(t.Partitions), "partition"), count(int(t.Replication), "replica"))
+		case !errors.Is(t.Err, kerr.TopicAlreadyExists):
+			return nil, t.Err
+		}
+	}
+	a.hintMemory(results)
+	for {
+		leaders, err := c.Leaders(ctx, topic)
+		var missing *client.NoTopicError
+		if !errors.As(err, &missing) || !client.Pause(ctx, retryInterval) {
+			return leaders, err
+		}
+	}
 }
 
 func (o *produceOptions) producerOptions() []kgo.Opt {

@@ -9,6 +9,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"cordwood/fsm/metadata"
 	"cordwood/transport/client"
@@ -18,16 +19,21 @@ import (
 type topicDone struct {
 	Name        string `json:"name"`
 	ID          string `json:"id,omitempty"`
-	Status      string `json:"status"` // created, valid, deleted, altered, added or failed
+	Status      string `json:"status"` // created, exists, valid, deleted, altered, added or failed
 	Partitions  int32  `json:"partitions,omitempty"`
 	Replication int16  `json:"replication,omitempty"`
 	MinISR      int    `json:"minIsr,omitempty"`
 	client.Commit
-	Error   string `json:"error,omitempty"` // name of the Kafka error
-	Message string `json:"message,omitempty"`
+	// Guarantees is set by topic alter, if it changes a config that they depend on.
+	Guarantees *client.GuaranteesChange `json:"guarantees,omitempty"`
+	Error      string                   `json:"error,omitempty"` // name of the Kafka error
+	Message    string                   `json:"message,omitempty"`
 
 	err error
 }
+
+// statusExists is the outcome of create --if-not-exists for a topic that was there already.
+const statusExists = "exists"
 
 type topicsDoneView struct {
 	APIVersion string      `json:"apiVersion"`
@@ -40,11 +46,17 @@ func (v *topicsDoneView) table(w io.Writer, _ bool) {
 		for _, t := range v.Topics {
 			fmt.Fprintf(w, "%s\t%s\n", t.Name, t.Status)
 		}
+		for _, t := range v.Topics {
+			if t.Guarantees != nil {
+				writeGuarantees(w, t.Name+" before", t.Guarantees.Before)
+				writeGuarantees(w, t.Name+" after", t.Guarantees.After)
+			}
+		}
 		return
 	}
 	fmt.Fprintln(w, "TOPIC\tSTATUS\tCOMMIT\tPARTITIONS\tREPLICAS\tMIN ISR")
 	for _, t := range v.Topics {
-		if t.err != nil {
+		if t.err != nil || t.Status == statusExists {
 			fmt.Fprintf(w, "%s\t%s\t-\t-\t-\t-\n", t.Name, t.Status)
 			continue
 		}
@@ -100,7 +112,7 @@ func newTopicCreate(a *app) *cobra.Command {
 	var replication int16
 	var configs []string
 	var commit commitFlags
-	var dryRun bool
+	var dryRun, ifNotExists bool
 	cmd := a.shaped(&cobra.Command{Use: "create NAME...", Short: "Create topics", Args: takes(1, -1, "one or more topic names"),
 		Example: "  cordwood topic create orders -p 3 -r 3 --acks quorum -c retention.ms=86400000",
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -113,11 +125,22 @@ func newTopicCreate(a *app) *cobra.Command {
 				topics = append(topics, client.NewTopic{Name: name, Partitions: partitions, Replication: replication, Settings: settings})
 			}
 			opt := client.ChangeOptions{DryRun: dryRun, Force: commit.force}
-			return a.changeTopics(cmd.Context(), "created", opt, func(ctx context.Context, c *client.Client) ([]client.TopicResult, error) {
+			return a.showResult(cmd.Context(), &topicsDoneView{}, func(ctx context.Context, c *client.Client) (view, error) {
 				created, err := c.CreateTopics(ctx, topics, opt)
+				if err != nil {
+					return nil, err
+				}
 				a.hintMemory(created)
 				a.hintMinimum(&commit, created)
-				return created, err
+				var done []topicDone
+				for _, t := range created {
+					if ifNotExists && errors.Is(t.Err, kerr.TopicAlreadyExists) {
+						done = append(done, topicDone{Name: t.Name, Status: statusExists})
+						continue
+					}
+					done = append(done, doneOf(t, successStatus("created", opt)))
+				}
+				return a.topicsResult(done)
 			})
 		}}, &topicsDoneView{})
 	f := cmd.Flags()
@@ -126,6 +149,7 @@ func newTopicCreate(a *app) *cobra.Command {
 		"Replicas of each partition. Alias: --replication-factor (default: the cluster's topics.replication)")
 	f.StringArrayVarP(&configs, "config", "c", nil, "Topic setting, key=value; may be repeated")
 	commit.register(cmd)
+	f.BoolVar(&ifNotExists, "if-not-exists", false, "Succeed if a topic exists; it stays as it is, even if the other flags differ")
 	f.BoolVar(&dryRun, "dry-run", false, "Check without changing anything")
 	return cmd
 }
@@ -135,24 +159,38 @@ type topicChange func(context.Context, *client.Client) ([]client.TopicResult, er
 
 // changeTopics changes topics and prints the outcome for each. status is shown on success.
 func (a *app) changeTopics(ctx context.Context, status string, opt client.ChangeOptions, change topicChange) error {
-	if opt.DryRun {
-		status = "valid"
-	}
 	return a.showResult(ctx, &topicsDoneView{}, func(ctx context.Context, c *client.Client) (view, error) {
 		changed, err := change(ctx, c)
 		if err != nil {
 			return nil, err
 		}
-		v := &topicsDoneView{APIVersion: apiVersion, Topics: []topicDone{}}
-		var failed []error
+		var done []topicDone
 		for _, t := range changed {
-			v.Topics = append(v.Topics, doneOf(t, status))
-			if t.Err != nil {
-				failed = append(failed, t.Err)
-			}
+			done = append(done, doneOf(t, successStatus(status, opt)))
 		}
-		return a.result(v, "topic", len(changed), failed)
+		return a.topicsResult(done)
 	})
+}
+
+// successStatus returns status, or "valid" for a dry run.
+func successStatus(status string, opt client.ChangeOptions) string {
+	if opt.DryRun {
+		return "valid"
+	}
+	return status
+}
+
+// topicsResult returns the view of the outcomes, and the command's error if any topic failed.
+func (a *app) topicsResult(done []topicDone) (view, error) {
+	v := &topicsDoneView{APIVersion: apiVersion, Topics: []topicDone{}}
+	var failed []error
+	for _, t := range done {
+		v.Topics = append(v.Topics, t)
+		if t.err != nil {
+			failed = append(failed, t.err)
+		}
+	}
+	return a.result(v, "topic", len(done), failed)
 }
 
 // hintMemory warns of new topics that can lose acknowledged records in a power loss.
@@ -162,70 +200,6 @@ func (a *app) hintMemory(created []client.TopicResult) {
 			a.note("hint:  %s has one replica, in memory: a power loss can take acknowledged records; --durability disk prevents that", t.Name)
 		}
 	}
-}
-
-func newTopicAlter(a *app) *cobra.Command {
-	var sets, deletes []string
-	var commit commitFlags
-	var dryRun bool
-	var replication int
-	var throttle string
-	cmd := a.shaped(&cobra.Command{Use: "alter NAME...", Short: "Change settings of topics", Args: takes(1, -1, "one or more topic names"),
-		ValidArgsFunction: a.completeTopics,
-		Example: "  cordwood topic alter orders --acks quorum\n" +
-			"  cordwood topic alter orders -c retention.ms=3600000 --delete-config segment.bytes",
-		RunE: func(cmd *cobra.Command, args []string) error {
-			settings, err := commit.with(sets)
-			if err != nil {
-				return err
-			}
-			opt := client.ChangeOptions{DryRun: dryRun, Force: commit.force}
-			if cmd.Flags().Changed("replication") {
-				if len(settings)+len(deletes) > 0 || dryRun {
-					return usage("--replication cannot be combined with other changes: change settings in a second command")
-				}
-				return a.resizeTopics(cmd, args, replication, throttle, opt)
-			}
-			if cmd.Flags().Changed("throttle") {
-				return usage("--throttle needs --replication")
-			}
-			if len(settings)+len(deletes) == 0 {
-				return usage("nothing to change: use --acks, --commit, --durability, --min-acks, --replication, -c key=value or --delete-config key")
-			}
-			return a.changeTopics(cmd.Context(), "altered", opt, func(ctx context.Context, c *client.Client) ([]client.TopicResult, error) {
-				altered, err := c.AlterTopics(ctx, args, settings, deletes, opt)
-				a.hintMinimum(&commit, altered)
-				return altered, err
-			})
-		}}, &topicsDoneView{})
-	f := cmd.Flags()
-	f.StringArrayVarP(&sets, "config", "c", nil, "Topic setting, key=value; may be repeated")
-	commit.register(cmd)
-	f.IntVarP(&replication, "replication", "r", 0, "New replication factor; reassigns partitions with minimal data movement")
-	f.StringVar(&throttle, "throttle", defaultThrottle, "Bytes per second that each node may send, and receive, for --replication; or off")
-	f.StringArrayVar(&deletes, "delete-config", nil, "Setting to reset to its default; may be repeated")
-	f.BoolVar(&dryRun, "dry-run", false, "Check without changing anything")
-	return cmd
-}
-
-// resizeTopics changes the replication factor. On a cluster that cannot throttle, only the default throttle is waived.
-func (a *app) resizeTopics(cmd *cobra.Command, names []string, replication int, throttle string, opt client.ChangeOptions) error {
-	rate, err := parseThrottle("--throttle", throttle)
-	if err != nil {
-		return err
-	}
-	return a.changeTopics(cmd.Context(), "moving", opt, func(ctx context.Context, c *client.Client) ([]client.TopicResult, error) {
-		results, err := c.ResizeThrottled(ctx, names, replication, rate, opt)
-		switch {
-		case !errors.Is(err, client.ErrNoThrottle):
-			return results, err
-		case rate > 0 && cmd.Flags().Changed("throttle"):
-			return nil, &failure{code: exitRefused, err: err}
-		case rate > 0:
-			a.note("the copies are not throttled: %v", err)
-		}
-		return c.Resize(ctx, names, replication, opt)
-	})
 }
 
 func newTopicDelete(a *app) *cobra.Command {

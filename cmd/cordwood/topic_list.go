@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
@@ -17,8 +18,9 @@ type topicRow struct {
 	Partitions      int    `json:"partitions"`
 	Replication     int    `json:"replication"`
 	Internal        bool   `json:"internal"`
-	UnderReplicated int    `json:"underReplicated"` // partitions
-	Offline         int    `json:"offline"`         // partitions without a leader
+	UnderReplicated int    `json:"underReplicated"`      // partitions
+	Offline         int    `json:"offline"`              // partitions without a leader
+	CommitRule      string `json:"commitRule,omitempty"` // empty on Apache Kafka
 }
 
 type topicListView struct {
@@ -31,13 +33,13 @@ func (v *topicListView) table(w io.Writer, wide bool) {
 	if wide {
 		fmt.Fprint(w, "\tINTERNAL\tID")
 	}
-	fmt.Fprintln(w)
+	fmt.Fprintln(w, "\tCOMMIT") // last, because scripts read the other columns by position
 	for _, t := range v.Topics {
 		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d", t.Name, t.Partitions, t.Replication, t.UnderReplicated, t.Offline)
 		if wide {
 			fmt.Fprintf(w, "\t%t\t%s", t.Internal, t.ID)
 		}
-		fmt.Fprintln(w)
+		fmt.Fprintf(w, "\t%s\n", cmp.Or(t.CommitRule, "-"))
 	}
 }
 
@@ -73,6 +75,7 @@ func listTopics(topics []client.Topic, keep func(topicRow) bool) *topicListView 
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
 			r.Replication = max(r.Replication, len(p.Present()))
+			r.CommitRule = string(p.Info.Rule.Target()) // the same in every partition, also while it changes
 			if p.UnderReplicated() {
 				r.UnderReplicated++
 			}

@@ -1,0 +1,116 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"io"
+
+	"github.com/spf13/cobra"
+
+	"cordwood/transport/client"
+)
+
+func newTopicAlter(a *app) *cobra.Command {
+	var sets, deletes []string
+	var commit commitFlags
+	var dryRun bool
+	var replication int
+	var throttle string
+	cmd := a.shaped(&cobra.Command{Use: "alter NAME...", Short: "Change settings of topics", Args: takes(1, -1, "one or more topic names"),
+		ValidArgsFunction: a.completeTopics,
+		Example: "  cordwood topic alter orders --acks quorum\n" +
+			"  cordwood topic alter orders -c retention.ms=3600000 --delete-config segment.bytes",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			settings, err := commit.with(sets)
+			if err != nil {
+				return err
+			}
+			opt := client.ChangeOptions{DryRun: dryRun, Force: commit.force}
+			if cmd.Flags().Changed("replication") {
+				if len(settings)+len(deletes) > 0 || dryRun {
+					return usage("--replication cannot be combined with other changes: change settings in a second command")
+				}
+				return a.resizeTopics(cmd, args, replication, throttle, opt)
+			}
+			if cmd.Flags().Changed("throttle") {
+				return usage("--throttle needs --replication")
+			}
+			if len(settings)+len(deletes) == 0 {
+				return usage("nothing to change: use --acks, --commit, --durability, --min-acks, --replication, -c key=value or --delete-config key")
+			}
+			return a.alterTopics(cmd.Context(), args, &commit, settings, deletes, opt)
+		}}, &topicsDoneView{})
+	f := cmd.Flags()
+	f.StringArrayVarP(&sets, "config", "c", nil, "Topic setting, key=value; may be repeated")
+	commit.register(cmd)
+	f.IntVarP(&replication, "replication", "r", 0, "New replication factor; reassigns partitions with minimal data movement")
+	f.StringVar(&throttle, "throttle", defaultThrottle, "Bytes per second that each node may send, and receive, for --replication; or off")
+	f.StringArrayVar(&deletes, "delete-config", nil, "Setting to reset to its default; may be repeated")
+	f.BoolVar(&dryRun, "dry-run", false, "Check without changing anything")
+	return cmd
+}
+
+// resizeTopics changes the replication factor. On a cluster that cannot throttle, only the default throttle is waived.
+func (a *app) resizeTopics(cmd *cobra.Command, names []string, replication int, throttle string, opt client.ChangeOptions) error {
+	rate, err := parseThrottle("--throttle", throttle)
+	if err != nil {
+		return err
+	}
+	return a.changeTopics(cmd.Context(), "moving", opt, func(ctx context.Context, c *client.Client) ([]client.TopicResult, error) {
+		results, err := c.ResizeThrottled(ctx, names, replication, rate, opt)
+		switch {
+		case !errors.Is(err, client.ErrNoThrottle):
+			return results, err
+		case rate > 0 && cmd.Flags().Changed("throttle"):
+			return nil, &failure{code: exitRefused, err: err}
+		case rate > 0:
+			a.note("the copies are not throttled: %v", err)
+		}
+		return c.Resize(ctx, names, replication, opt)
+	})
+}
+
+// alterTopics changes configs, and shows what that does to each topic's guarantees.
+func (a *app) alterTopics(
+	ctx context.Context, names []string, commit *commitFlags, set []client.Setting, reset []string, opt client.ChangeOptions,
+) error {
+	return a.showResult(ctx, &topicsDoneView{}, func(ctx context.Context, c *client.Client) (view, error) {
+		// A preview that fails, for lack of an ACL or of time, must not prevent the change.
+		limited, cancel := context.WithTimeout(ctx, a.timeout/3)
+		defer cancel()
+		previews := make(map[string]*client.GuaranteesChange, len(names))
+		previewErrs := make(map[string]error, len(names))
+		for _, name := range names {
+			previews[name], previewErrs[name] = c.PreviewGuarantees(limited, name, set, reset)
+		}
+		altered, err := c.AlterTopics(ctx, names, set, reset, opt)
+		if err != nil {
+			return nil, err
+		}
+		a.hintMinimum(commit, altered)
+		var done []topicDone
+		for _, t := range altered {
+			d := doneOf(t, successStatus("altered", opt))
+			if t.Err == nil {
+				d.Guarantees = previews[t.Name]
+			}
+			if t.Err == nil && previewErrs[t.Name] != nil {
+				a.note("the guarantees of %s are unknown: %s", t.Name, describe(previewErrs[t.Name]))
+			}
+			done = append(done, d)
+		}
+		return a.topicsResult(done)
+	})
+}
+
+func writeGuarantees(w io.Writer, heading string, g client.Guarantees) {
+	fmt.Fprintf(w, "%s: %s, min.acks=%s, min.insync.replicas=%d, recovery.policy=%s\n",
+		heading, commitText(g.Commit), g.MinAcks, g.MinISR, g.Recovery)
+	if g.Promise == nil {
+		return
+	}
+	for _, line := range g.Promise.Lines() {
+		fmt.Fprintln(w, "  "+line)
+	}
+}
