@@ -128,6 +128,11 @@ install-test: dist ## install from the tarball and from a clone of HEAD, check t
 oracle: build ## compare our responses with the recorded responses of a real Kafka
 	integration/oracle/run.sh
 
+.PHONY: kafka-scripts
+kafka-scripts: build ## run the same command lines through Kafka's scripts and ours, and compare the results (needs Java and Maven)
+	$(KAFKA) install
+	$(LOOP) -run TestScriptsMatchKafkasTools -kafka "$(CURDIR)/$(KAFKA)"
+
 .PHONY: clients
 clients: build ## run every Kafka client on this machine against three nodes (ARGS="-only sarama -tables groups")
 	integration/clients/run.sh $(ARGS)

@@ -77,6 +77,7 @@ var rules = []rule{
 
 	{"cmd/cordwood/internal/kfaketest", "", "it only wraps a listener"},
 	{"cmd/cordwood/internal/store", "", "it stores objects without interpreting them"},
+	{"cmd/cordwood/internal/kafkascript", "transport/client", "it translates command lines, and leaves connecting to its caller"},
 	{"cmd/cordwood/internal/logcopy", "transport/client transport/dialect fsm/access fsm/metadata fsm/partition logstore/record",
 		"it copies between clusters as a client, and does not know what a backup or a mirror is"},
 	{"cmd/cordwood/internal/mirror", "cmd/cordwood/internal/logcopy transport/client fsm/access fsm/metadata logstore/record",

@@ -90,12 +90,13 @@ func (c clientProperties) applyTLS(p *profile, flags *loginFlags) error {
 	var caErr, certErr error
 	if flags.ca == "" {
 		p.CA, caErr = c.pemStore("ssl.truststore", "certificates",
-			"export it with keytool -list -rfc -keystore FILE >ca.pem and pass --ca ca.pem")
+			"export it with keytool -list -rfc -keystore FILE >ca.pem and set that location and type, or pass cordwood --ca ca.pem")
 		p.CA = cmp.Or(p.CA, c.take("ssl.ca.location"))
 	}
 	if flags.cert == "" {
 		p.Cert, certErr = c.pemStore("ssl.keystore", "key",
-			"convert PKCS12 with openssl pkcs12 -nodes -in FILE -out client.pem and pass --cert client.pem")
+			"convert PKCS12 with openssl pkcs12 -nodes -in FILE -out client.pem and set that location and type, "+
+				"or pass cordwood --cert client.pem")
 		p.Cert, p.Key = cmp.Or(p.Cert, c.take("ssl.certificate.location")), c.take("ssl.key.location")
 	}
 	return errors.Join(caErr, certErr)

@@ -4,6 +4,7 @@
 // takes this path:
 //
 //   - main.go turns signals into the end of a context and runs the command tree of root.go.
+//     Under the name of one of Kafka's scripts, it runs kafka_scripts.go instead.
 //   - app.go holds the streams and the global flags, which every command gets as an *app.
 //   - The command reads its flags and queries the cluster through transport/client (client.go here only connects).
 //   - The result becomes a view, which output.go prints as a table, JSON or YAML, once or with --watch again and again.

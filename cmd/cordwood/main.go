@@ -6,6 +6,8 @@ import (
 	"os"
 	"os/signal"
 	"syscall"
+
+	"cordwood/cmd/cordwood/internal/kafkascript"
 )
 
 func main() { os.Exit(runMain()) }
@@ -18,7 +20,16 @@ func runMain() int {
 		<-ctx.Done()
 		stop()
 	}()
-	return run(ctx, os.Args[1:], os.Stdin, os.Stdout, os.Stderr)
+	return runAs(ctx, os.Args[0], os.Args[1:], os.Stdin, os.Stdout, os.Stderr)
+}
+
+// runAs acts as one of Kafka's scripts if the program has its name, and as cordwood under any other name.
+func runAs(ctx context.Context, program string, args []string, in io.Reader, out, errOut io.Writer) int {
+	if name, found := kafkascript.Lookup(program); found {
+		a := &app{in: in, out: out, err: errOut}
+		return a.runScript(ctx, name, args)
+	}
+	return run(ctx, args, in, out, errOut)
 }
 
 // cancelOnHangup returns a context that SIGHUP cancels, except under nohup: subscribing to an ignored signal would enable it again.
