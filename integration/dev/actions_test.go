@@ -121,7 +121,7 @@ func (d *instance) joinGroup(t *testing.T, topic string, opts ...kgo.Opt) *membe
 	}, opts...)...)
 	mustSend(t, m.Client, "x")
 	poll(t, m.Client, 1)
-	e2e.Receive(t, m.assigned, "the first assignment")
+	e2e.Receive(t, maxWait, m.assigned, "the first assignment")
 	return m
 }
 
@@ -136,14 +136,14 @@ func TestDevGroupActions(t *testing.T) {
 			require.Equal(t, group == "next", described.Groups[0].ErrorCode == 0, "whether the group uses KIP-848")
 
 			f := d.fault(t, "add rebalance --group %s", group)
-			e2e.Receive(t, m.revoked, "the revocation")
-			e2e.Receive(t, m.assigned, "the next assignment")
+			e2e.Receive(t, maxWait, m.revoked, "the revocation")
+			e2e.Receive(t, maxWait, m.assigned, "the next assignment")
 			require.Equal(t, 1, d.fired(t, f))
 			require.Empty(t, m.lost)
 
 			f = d.fault(t, "add expire-member --group %s", group)
-			e2e.Receive(t, m.lost, "the loss of the partitions")
-			e2e.Receive(t, m.assigned, "the next assignment")
+			e2e.Receive(t, maxWait, m.lost, "the loss of the partitions")
+			e2e.Receive(t, maxWait, m.assigned, "the next assignment")
 			require.Equal(t, 1, d.fired(t, f))
 		})
 	}
@@ -154,7 +154,7 @@ func TestDevGroupActions(t *testing.T) {
 			f := d.fault(t, "add %s --api OffsetCommit --group %s", fault, group)
 			require.ErrorIs(t, m.CommitUncommittedOffsets(limited(t)), kerr.UnknownMemberID)
 			// The client rejoins at once, and reports its partitions as lost only if a heartbeat fails first.
-			e2e.Receive(t, m.assigned, "the next assignment")
+			e2e.Receive(t, maxWait, m.assigned, "the next assignment")
 			require.Equal(t, []string{"x"}, poll(t, m.Client, 1), "the offset was not committed")
 			require.Equal(t, 1, d.fired(t, f))
 		})

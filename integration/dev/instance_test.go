@@ -95,6 +95,7 @@ func requireNothingLeft(t *testing.T, tmp string) {
 // cli runs a command against the instance, and returns its output and exit code.
 func (d *instance) cli(t *testing.T, args ...string) (string, int) {
 	e := e2e.At(t)
+	e.CommandLimit = maxWait
 	e.Env = []string{"CORDWOOD_DEV_URL=" + d.URL, "CORDWOOD_DEV_TOKEN=" + d.Token, "CORDWOOD_BROKERS=" + strings.Join(d.Brokers, ",")}
 	result := e.CLI(args...)
 	return result.Output(), result.Code

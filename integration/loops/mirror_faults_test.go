@@ -139,7 +139,7 @@ func TestMirrorSurvivesFaultAtEachStep(t *testing.T) {
 					c = m.run("")
 				}
 				close(ready)
-				e2e.Receive(t, lost, step)
+				e2e.Receive(t, e2e.LongWait, lost, step)
 				m.nodes.StartAll(e2e.LongWait)
 				if fault == "CopierKilled" {
 					c.exits(-1)
@@ -151,7 +151,7 @@ func TestMirrorSurvivesFaultAtEachStep(t *testing.T) {
 			m.awaitEverything(len(copierSteps))
 			lost := proxy.loseResponse(isStep("promote"), func() {})
 			m.promote("")
-			e2e.Receive(t, lost, "promote")
+			e2e.Receive(t, e2e.LongWait, lost, "promote")
 			require.Equal(t, m.source.TopicNames(), m.promoted())
 		})
 	}
@@ -181,7 +181,7 @@ func TestMirrorFencesPausedCopier(t *testing.T) {
 		case "delete records":
 			m.source.DeleteRecords(topic, 0, 1)
 		}
-		e2e.Receive(t, held.reached, tc.step)
+		e2e.Receive(t, e2e.LongWait, held.reached, tc.step)
 		paused.signal(syscall.SIGSTOP)
 		m.source.CommitOffset(topic, topic, 2)
 
@@ -199,7 +199,7 @@ func TestMirrorFencesPausedCopier(t *testing.T) {
 		}
 		logs, offsets := logsOf(t, m.target, topic), m.target.GroupOffsets(topic)
 		close(held.released)
-		require.Equal(t, kerr.ProducerFenced.Code, firstErrorCode(e2e.Receive(t, held.response, "the response")), "%+v", tc)
+		require.Equal(t, kerr.ProducerFenced.Code, firstErrorCode(e2e.Receive(t, e2e.LongWait, held.response, "the response")), "%+v", tc)
 		if paused.signal(syscall.SIGCONT); successor != nil {
 			paused.exits(7)
 			successor.stop()

@@ -258,7 +258,7 @@ func (c *copier) signal(sig syscall.Signal) {
 
 func (c *copier) exits(code int) {
 	c.t.Helper()
-	e2e.Receive(c.t, c.Exited(), "the copier's exit")
+	e2e.Receive(c.t, e2e.LongWait, c.Exited(), "the copier's exit")
 	require.Equal(c.t, code, c.ExitCode())
 }
 

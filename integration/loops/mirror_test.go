@@ -246,7 +246,7 @@ func TestMirrorPromoteChecksAgainAfterFencing(t *testing.T) {
 		held := proxy.hold(t, isStep("fence"))
 		promote := m.command("promote", "--settle 100ms")
 		require.NoError(t, promote.Start())
-		e2e.Receive(t, held.reached, "the fence")
+		e2e.Receive(t, e2e.LongWait, held.reached, "the fence")
 		write()
 		close(held.released)
 		require.EqualError(t, promote.Wait(), "exit status 7")

@@ -67,12 +67,12 @@ func During(t *testing.T, duration time.Duration, check func()) {
 	})
 }
 
-// Receive waits for a value from a channel, for at most LongWait.
-func Receive[T any](t *testing.T, from <-chan T, what string) (value T) {
+// Receive waits for a value from a channel, and fails after the limit.
+func Receive[T any](t *testing.T, limit time.Duration, from <-chan T, what string) (value T) {
 	t.Helper()
 	select {
 	case value = <-from:
-	case <-time.After(LongWait):
+	case <-time.After(limit):
 		require.FailNow(t, "timed out waiting for "+what)
 	}
 	return value

@@ -1,6 +1,7 @@
 package e2e
 
 import (
+	"cmp"
 	"context"
 	"encoding/json"
 	"fmt"
@@ -22,10 +23,10 @@ type Result struct {
 	command string
 }
 
-// CLI runs cordwood against the endpoint, for at most LongWait.
+// CLI runs cordwood against the endpoint, for at most CommandLimit.
 func (e *Endpoint) CLI(args ...string) Result {
 	e.t.Helper()
-	ctx, cancel := context.WithTimeout(e.t.Context(), LongWait)
+	ctx, cancel := context.WithTimeout(e.t.Context(), cmp.Or(e.CommandLimit, LongWait))
 	defer cancel()
 	return run(e.t, e.command(ctx, args))
 }

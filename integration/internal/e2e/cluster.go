@@ -17,7 +17,8 @@ import (
 
 // Endpoint is a cluster as its clients see it. Except for most commands, its methods work on Apache Kafka too.
 type Endpoint struct {
-	Env []string // more environment variables for commands
+	Env          []string      // more environment variables for commands
+	CommandLimit time.Duration // how long CLI lets a command run; 0 means LongWait
 
 	t      *testing.T
 	seeds  func() []string

@@ -246,6 +246,6 @@ func (e *Endpoint) JoinGroup(group, topic string) (leave func()) {
 			default:
 			}
 		}))
-	Receive(e.t, assigned, "an assignment")
+	Receive(e.t, LongWait, assigned, "an assignment")
 	return c.Close
 }
