@@ -175,6 +175,9 @@ type Topics struct {
 	InternalCommitRule    string   `key:"internal_commit_rule" default:"quorum" choices:"isr quorum"`
 	InternalPartitions    int32    `key:"internal_partitions" default:"50" unit:"number"`
 
+	// Create lists the topics that a node creates at startup; Declared parses it. A slice would keep programs from comparing Topics.
+	Create string `key:"create" default:"" unit:"name:partitions:replicas:cleanup.policy, …"`
+
 	// These are stored with each new topic.
 	CommitRule        string `key:"commit_rule" default:"isr" choices:"isr quorum"`
 	CommitDurability  string `key:"commit_durability" default:"memory" choices:"memory disk"`

@@ -220,6 +220,9 @@ topics:
   # Number of partitions with which __consumer_offsets and __transaction_state are created, 1 to 50. It cannot change afterwards. Fewer
   # are created sooner, which suits tests.
   internal_partitions: 50
+  # Topics to create at startup if they do not exist, as a list or separated by commas: "orders:6:3,state:1:3:compact,log:::compact+delete".
+  # An empty or missing field takes the default. Existing topics are never changed.
+  create: ""
   # commit.rule of a new topic, stored with it. isr: a record is committed when all in-sync replicas have it. quorum: when a majority of
   # the replicas has it. Topics with two replicas default to isr, because a quorum of two tolerates no failure.
   commit_rule: isr

@@ -22,6 +22,12 @@ var imageDataDirs = [][]string{
 	{"/tmp/kraft-combined-logs"},
 }
 
+// wurstmeisterDataDir is in the volume of wurstmeister's image. Only cordwood:kafka uses it, and only if none of imageDataDirs is mounted.
+const wurstmeisterDataDir = "/kafka/kafka-logs"
+
+// kafkaImageMarker is a file that only the image cordwood:kafka has.
+const kafkaImageMarker = "/usr/share/cordwood/kafka-image"
+
 // A machine is the host that a node starts on. Tests replace its root directory.
 type machine struct{ root, hostname string }
 
@@ -39,7 +45,14 @@ func (m machine) has(dir string, names ...string) bool {
 }
 
 // inImage reports whether this is Cordwood's container image. Elsewhere, Kafka's paths may belong to a real Kafka.
-func (m machine) inImage() bool { return m.has("/", "cordwood") && m.has("/", "bitnami/kafka") }
+func (m machine) inImage() bool {
+	return m.inKafkaImage() || m.has("/", "cordwood") && m.has("/", "bitnami/kafka")
+}
+
+// InKafkaImage reports whether this process runs in the image cordwood:kafka, which replaces Kafka's images.
+func InKafkaImage() bool { return machine{}.inKafkaImage() }
+
+func (m machine) inKafkaImage() bool { return m.has("/", kafkaImageMarker) }
 
 func (m machine) translated(dir string) bool { return m.has(dir, translationMarker) }
 
@@ -88,6 +101,9 @@ func (m machine) mountedDataDirs() (dirs []string) {
 		if slices.ContainsFunc(paths, func(p string) bool { return slices.Contains(mounts, p) }) {
 			dirs = append(dirs, paths[0])
 		}
+	}
+	if m.inKafkaImage() && len(dirs) == 0 && within(wurstmeisterDataDir, mounts) {
+		return []string{wurstmeisterDataDir}
 	}
 	return dirs
 }

@@ -20,6 +20,9 @@ var imageConfigFiles = []string{
 // bitnamiConfigFile makes Bitnami's image ignore all variables. Either side of a conflict may be the secure one, so it is an error.
 const bitnamiConfigFile = "/bitnami/kafka/config/server.properties"
 
+// serverStartFile holds the properties that kafka-server-start got in the image cordwood:kafka. They override the variables.
+const serverStartFile = "/tmp/kafka-server-start.properties"
+
 // LoadNode is Load for a node on this machine. It also translates the variables of Kafka's container images, unless the node
 // has a configuration file or data that predates the translation, and it rejects a data directory of Apache Kafka. It writes
 // nothing: a caller that starts the node must first create Sources.TranslationMarker.
@@ -58,12 +61,22 @@ func (m machine) translation(in *input) (*translation, []ValidationError) {
 	props, errs := m.properties(kafkaVariables(in.environ))
 	origins, mounted, ownDir := props.brokerOrigins(), m.mountedDataDirs(), in.get(keyDataDir)
 	hostname := m.hostname
-	if len(origins) == 0 && len(errs) == 0 {
+	switch {
+	case len(origins) > 0 || len(errs) > 0:
+	case m.inKafkaImage():
+		origins = []string{"Kafka's defaults"}
+		if props["zookeeper.connect"].value == "" {
+			hostname = "localhost"
+		}
+	default:
 		onlyVolume := m.inImage() && len(mounted) > 0 && !in.given(keyDataDir)
 		if !onlyVolume && (in.path != "" || !m.translated(ownDir)) {
-			return nil, nil
+			return nil, ignoredTopics(props)
 		}
 		origins, hostname = mounted, "localhost" // what Apache's image advertises without variables
+	}
+	if m.inKafkaImage() {
+		props.replaceHostAndPort()
 	}
 	t := translate(in, props, hostname)
 	t.errs = append(t.errs, errs...)
@@ -72,7 +85,7 @@ func (m machine) translation(in *input) (*translation, []ValidationError) {
 	switch {
 	case m.translated(ownDir) || m.translated(t.get(keyDataDir)) && !m.holdsCordwoodData(ownDir):
 		return t, nil
-	case in.path != "":
+	case in.path != "" && !m.inKafkaImage():
 		reason = "the node has a configuration file, " + in.path
 	case m.holdsUntranslatedData(ownDir):
 		reason = ownDir + " holds data of a node that was not configured by Kafka variables"
@@ -80,6 +93,16 @@ func (m machine) translation(in *input) (*translation, []ValidationError) {
 		return t, nil
 	}
 	return nil, []ValidationError{{Origin: strings.Join(origins, ", "), Text: "ignored, because " + reason + counterparts(props)}}
+}
+
+// ignoredTopics warns of KAFKA_CREATE_TOPICS on a node that translates nothing. Alone, it must not change the node's listeners.
+func ignoredTopics(props properties) []ValidationError {
+	p, set := props[createTopicsProperty]
+	if !set {
+		return nil
+	}
+	text := "ignored, because no other Kafka variable is set; set " + keyAndVariable(keyCreateTopics)
+	return []ValidationError{{Origin: p.origin, Text: text}}
 }
 
 // properties merges the mounted files and the variables.
@@ -101,6 +124,13 @@ func (m machine) properties(variables properties) (all properties, errs Validati
 		maps.Copy(all, props)
 	}
 	maps.Copy(all, variables)
+	if m.inKafkaImage() {
+		props, err := readProperties(m.path(serverStartFile))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			errs = append(errs, ValidationError{File: serverStartFile, Text: readErrorText(err)})
+		}
+		maps.Copy(all, props)
+	}
 	return all, errs
 }
 
@@ -119,6 +149,9 @@ func counterparts(props properties) string {
 		if p, ok := props[m.property]; ok {
 			pairs = append(pairs, m.key+" for "+p.origin)
 		}
+	}
+	if p, ok := props[createTopicsProperty]; ok {
+		pairs = append(pairs, keyCreateTopics+" for "+p.origin)
 	}
 	if len(pairs) == 0 {
 		return ""

@@ -1,6 +1,7 @@
 package configs
 
 import (
+	"regexp"
 	"slices"
 	"strings"
 )
@@ -96,6 +97,9 @@ var kafkaDefaults = map[string]string{
 	"cluster.heartbeat_interval": "2s",
 	"cluster.session_timeout":    "9s",
 }
+
+// jvmProperty matches the variables that configure Java instead of the broker, such as KAFKA_HEAP_OPTS and KAFKA_JMX_PORT.
+var jvmProperty = regexp.MustCompile(`(^|\.)(opts|jvm|jmx|log4j2?)(\.|$)`)
 
 // Prefixes of property names.
 var (

@@ -11,7 +11,8 @@ import (
 
 // A kafkaCase is a container and what a node makes of it. Lists are separated by white space.
 type kafkaCase struct {
-	env, mounts, files string // a file is path or path=content
+	env, mounts, files string   // a file is path or path=content
+	variables          []string // more of env, with white space
 	yaml               string
 	want               string // key=value
 	untranslated       bool
@@ -40,7 +41,7 @@ func (c kafkaCase) run(t *testing.T) {
 		write("n.yaml", c.yaml)
 		path = m.path("n.yaml")
 	}
-	_, src, err := m.load(readInput(path, nil, strings.Fields(c.env)))
+	_, src, err := m.load(readInput(path, nil, append(strings.Fields(c.env), c.variables...)))
 	if c.fault != "" {
 		require.ErrorIs(t, err, ErrInvalid)
 		require.ErrorContains(t, err, c.fault)

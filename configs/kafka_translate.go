@@ -27,12 +27,14 @@ type translation struct {
 func translate(own *input, props properties, hostname string) *translation {
 	t := &translation{own: own, props: props, hostname: hostname, used: map[string]bool{}, settings: map[string]property{}}
 	t.mappings()
+	t.createTopics()
 	t.sizes()
 	t.network()
 	t.authorization()
 	for key, value := range kafkaDefaults {
 		t.set(key, value, "")
 	}
+	t.summarizeJVM()
 	for _, name := range props.names() {
 		if base, ok := strings.CutSuffix(name, ".file"); ok && isBrokerProperty(base) {
 			t.fail(props[name].origin, "reading a value from a file is not supported; set %s itself", base)
@@ -43,6 +45,20 @@ func translate(own *input, props properties, hostname string) *translation {
 		}
 	}
 	return t
+}
+
+// summarizeJVM names the variables for Java in one warning, so that they do not bury those that matter.
+func (t *translation) summarizeJVM() {
+	t.take("home") // where the scripts are
+	var origins []string
+	for _, name := range t.props.names() {
+		if jvmProperty.MatchString(name) {
+			origins = append(origins, t.take(name).origin)
+		}
+	}
+	if len(origins) > 0 {
+		t.warn(strings.Join(origins, ", "), "ignored: Cordwood has no JVM, JMX or Log4j")
+	}
 }
 
 // take returns the first of the properties that is set, and marks them all as handled.

@@ -38,6 +38,7 @@ func validate(cfg *Config, src *Sources) ValidationErrors {
 	c.storage()
 	c.topics()
 	c.topicConfigs()
+	c.declaredTopics()
 	c.groups()
 	c.transactions()
 	c.access()
@@ -279,7 +280,7 @@ func (c *checker) topicConfigs() {
 		c.errorf("topics.min_acks", "%q is not all or a number of replicas from 0 to 32767", t.MinAcks)
 	}
 	c.between("topics.min_insync_replicas", int64(t.MinInsyncReplicas), 0, math.MaxInt16)
-	if !slices.Contains([]string{"delete", "compact", "compact,delete", "delete,compact"}, t.CleanupPolicy) {
+	if !slices.Contains(cleanupPolicies, t.CleanupPolicy) {
 		c.errorf("topics.cleanup_policy", "%q is not delete, compact or both", t.CleanupPolicy)
 	}
 	if t.MinCleanableDirtyRatio < 0 || t.MinCleanableDirtyRatio > 1 {

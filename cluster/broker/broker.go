@@ -90,6 +90,7 @@ type Broker struct {
 	// subscribers are set before applyLoop starts and never change.
 	subscribers    []subscriber
 	handlers       *api.Handlers
+	declared       *declaredTopics
 	server         *transport.Server
 	principal      func(*x509.Certificate) string // maps a client certificate to a principal, or ""
 	certs          map[certs.Files]*certs.Store   // shared by listeners with the same files
@@ -264,6 +265,7 @@ func (b *Broker) join(starting, running context.Context) error {
 	b.registered.Store(true)
 	b.session.ready.Store(true)
 	b.session.wake()
+	b.loops.Go(func() { b.declared.run(running) })
 	b.loops.Go(func() { b.openWhenUnfenced(running) })
 	return nil
 }
@@ -322,7 +324,7 @@ func (b *Broker) applyLoop(ctx context.Context, first *metadata.Image) {
 	}
 }
 
-// openWhenUnfenced opens the client listeners once this broker is unfenced and the first user, if configured, exists.
+// openWhenUnfenced opens the client listeners once this broker is unfenced and the first user and the topics of the configuration exist.
 func (b *Broker) openWhenUnfenced(ctx context.Context) {
 	tick := time.NewTicker(10 * time.Millisecond)
 	defer tick.Stop()
@@ -333,7 +335,9 @@ func (b *Broker) openWhenUnfenced(ctx context.Context) {
 		if alive && unfenced.IsZero() {
 			unfenced = time.Now()
 		}
-		if alive && (!b.awaitsFirstUser() || time.Since(unfenced) > firstUserTimeout) {
+		awaitsUser := b.awaitsFirstUser() && time.Since(unfenced) <= firstUserTimeout
+		awaitsTopics := !b.declared.tried.Load() && time.Since(unfenced) <= declaredOpenTimeout
+		if alive && !awaitsUser && !awaitsTopics {
 			b.server.Open()
 			b.opened.Store(true)
 			b.log.Info("ready: accepting clients")

@@ -77,6 +77,7 @@ func (b *Broker) open(ctx context.Context) error {
 	b.registry.MustRegister(newClockMetrics(b.clock))
 	b.registry.MustRegister(limitMetrics{b})
 	b.meter = b.newMeter()
+	b.declared = b.newDeclaredTopics()
 	b.handlers = b.newHandlers()
 	if err := b.openServer(b.handlers); err != nil {
 		return err
@@ -121,8 +122,8 @@ func (b *Broker) newHandlers() *api.Handlers {
 			InternalPartitions: int(b.cfg.Topics.InternalPartitions),
 			Logins:             b.authPolicies(), Access: b.accessPolicy(), Settings: b.staticSettings, Debug: b.debug,
 			GroupDefaults: groupDefaults(b.cfg), Dead: b.dead, DelayFetches: b.setDelay(), Facts: b.facts, Drain: b.setDrained,
-			LocalTime: b.localWall,
-			Samples:   b.meter.Answer, InitialTopicConfigs: initialTopicConfigs(b.cfg.Topics), MaxPartitions: b.cfg.Limits.PartitionsMax,
+			LocalTime: b.localWall, TopicPending: b.declared.pending,
+			Samples: b.meter.Answer, InitialTopicConfigs: initialTopicConfigs(b.cfg.Topics), MaxPartitions: b.cfg.Limits.PartitionsMax,
 		},
 		Metadata: &metadataView{b.controller, b.up}, Replicas: b.replicas, Controller: b.up.controller,
 		ProducerIDs: newProducerIDs(b.up, b.session.epoch.Load), Peers: peers{b.up}, Groups: b.groups, History: b.history.of,

@@ -174,6 +174,9 @@ type Node struct {
 	// InitialTopicConfigs are defaults that are stored with each new topic, so that nodes with different configurations cannot
 	// disagree about them. Values are valid and canonical.
 	InitialTopicConfigs map[string]string
+	// TopicPending reports whether the node is about to create a topic of its configuration, which clients then must not create
+	// automatically. May be nil.
+	TopicPending func(name string) bool
 	// Defaults of groups of the consumer protocol.
 	GroupDefaults GroupDefaults
 	// Dead reports whether a node has left or is unreachable. It is for display only. May be nil.

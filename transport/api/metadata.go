@@ -124,14 +124,21 @@ func (h *Handlers) createMissing(ctx context.Context, r *transport.Request, name
 	req := kmsg.NewPtrCreateTopicsRequest()
 	req.SetVersion(7)
 	req.TimeoutMillis = autoCreateMillis
+	failed := map[string]int16{}
 	for _, name := range names {
+		if h.Node.TopicPending != nil && h.Node.TopicPending(name) {
+			failed[name] = kerr.LeaderNotAvailable.Code // retriable
+			continue
+		}
 		t := kmsg.NewCreateTopicsRequestTopic()
 		t.Topic, t.NumPartitions, t.ReplicationFactor = name, -1, -1
 		req.Topics = append(req.Topics, t)
 	}
+	if len(req.Topics) == 0 {
+		return failed
+	}
 	ctx, cancel := withTimeoutMillis(ctx, autoCreateMillis)
 	defer cancel()
-	failed := map[string]int16{}
 	resp, ok := h.handleInternal(ctx, r, req).(*kmsg.CreateTopicsResponse)
 	if !ok {
 		return failed
