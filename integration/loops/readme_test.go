@@ -56,7 +56,7 @@ func TestComposeGuides(t *testing.T) {
 	shell := func(command string) ([]byte, error) {
 		ctx, cancel := context.WithTimeout(context.Background(), 5*time.Minute) // also runs in cleanup
 		defer cancel()
-		command = strings.NewReplacer("docker-compose exec", compose+" exec -T", "docker-compose", compose).Replace(command)
+		command = strings.NewReplacer("docker-compose exec", compose+" exec -T", "docker-compose ", compose+" ").Replace(command)
 		cmd := exec.CommandContext(ctx, "bash", "-o", "pipefail", "-c", command)
 		cmd.Dir = "../.."
 		cmd.Env = append(harness.Environment(), "PATH="+bin+":"+os.Getenv("PATH"), "COMPOSE_PROJECT_NAME=cordwood-guides",
@@ -64,7 +64,7 @@ func TestComposeGuides(t *testing.T) {
 		return cmd.CombinedOutput()
 	}
 	t.Cleanup(func() {
-		out, err := shell("docker-compose down -v --timeout 1")
+		out, err := shell("docker-compose -f docker-compose.yml -f configs/docker/compose.n4.yml down -v --timeout 1")
 		require.NoError(t, err, "%s", out)
 	})
 	for _, path := range []string{"README.md", "docs/start/acks.md", "docs/start/compose.md"} {
