@@ -165,7 +165,7 @@ check-clients: ## vet and test the client matrix, which is a module of its own
 	go test -C integration/clients . ./kfake ./franztests
 
 .PHONY: compose
-compose: image ## test the cluster of docker-compose.yml, and compose files written for Kafka's images
+compose: image image-kafka ## test the cluster of docker-compose.yml, and compose files written for Kafka's images
 	integration/compose/test.sh
 	integration/compose/kafka/test.sh
 
@@ -437,6 +437,14 @@ cross: ## build and vet for the other platforms of a release
 .PHONY: image
 image: build ## build the container image from the ready binary
 	DOCKER_BUILDKIT=0 docker build -q --target prebuilt -t cordwood:latest .
+
+bin/shells: configs/docker/kafka/shells.sh
+	rm -rf $@
+	$< $@
+
+.PHONY: image-kafka
+image-kafka: build bin/shells ## build cordwood:kafka, the replacement for Kafka's images, with a shell and Kafka's scripts (needs apt-get)
+	DOCKER_BUILDKIT=0 docker build -q --target prebuilt -f configs/docker/kafka/Dockerfile -t cordwood:kafka .
 
 .PHONY: dist
 dist: ## build release tarballs with SHA256SUMS, byte for byte reproducible

@@ -21,4 +21,18 @@ licence() { # of a module's directory
       dir=$(go mod download -json "$module@$version" | sed -n 's/.*"Dir": "\(.*\)".*/\1/p')
       printf '%-55s %-40s %s\n' "$module" "$version" "$(licence "$dir")"
     done
+  cat <<'END'
+
+The image cordwood:kafka also contains these programs, unchanged from Debian's packages. Cordwood does not link them, and the image
+cordwood:latest and the tarballs do not contain them.
+
+GNU Bash, from bash-static                              GPL-3.0-or-later     https://sources.debian.org/src/bash/
+BusyBox, from busybox-static                            GPL-2.0-only         https://sources.debian.org/src/busybox/
+GNU C Library, linked into both                         LGPL-2.1-or-later    https://sources.debian.org/src/glibc/
+libtinfo of ncurses, linked into Bash                   MIT-style (X11)      https://sources.debian.org/src/ncurses/
+
+In the image, /usr/share/doc/PACKAGE/source has the exact versions, /usr/share/doc/PACKAGE/copyright the notices, and
+/usr/share/common-licenses the GNU licences. `apt-get source NAME=VERSION` downloads the source, and https://snapshot.debian.org keeps
+every version. If you distribute the image, the GNU licences require you to provide that source too.
+END
 } >THIRD_PARTY

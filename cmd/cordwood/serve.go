@@ -30,6 +30,9 @@ SIGHUP reloads certificates, secrets and log.level. Other settings need a restar
 				return err
 			}
 			logger, level := newLogger(cfg.Log, a.err)
+			if configs.InKafkaImage() {
+				leaveRoot(cfg.Node.DataDir, logger)
+			}
 			r := reloader{
 				load: func() (*configs.Config, *configs.Sources, error) { return source.load(a) }, started: sources, level: level, log: logger,
 			}

@@ -1,0 +1,4 @@
+# In the style of apache/kafka, without any setting.
+services:
+  kafka:
+    image: cordwood:kafka
