@@ -55,6 +55,9 @@ func (b *Broker) sampleTraffic(s *dialect.Sample) {
 			s.Acks[i][bucket] = int32(min(n, 1<<31-1))
 		}
 	}
+	for _, wait := range t.Longest {
+		s.Longest = append(s.Longest, wait.Microseconds())
+	}
 	for id, n := range t.Appended {
 		s.Written += n
 		if topic := image.TopicByID(id); topic != nil {

@@ -129,7 +129,7 @@ func (b *Broker) newHandlers() *api.Handlers {
 		ProducerIDs: newProducerIDs(b.up, b.session.epoch.Load), Peers: peers{b.up}, Groups: b.groups, History: b.history.of,
 		Transactions: b.transactions, TxnPeers: newTxnPeers(b.up), Operations: b.controller,
 		Login:   b.checker(),
-		TxnLogs: b.newTxnLogs(), ImportLogs: b.replicas,
+		TxnLogs: b.newTxnLogs(), ImportLogs: b.replicas, SteadyLatency: b.replicas.SteadyLatency,
 		Removed: b.history.lastRemoved, IsolatedFor: b.isolatedFor, SessionExpired: b.expiry.expired,
 	}, api.Options{Logger: b.log.With("component", "api"), Wall: b.wall,
 		WaitingBytes: b.cfg.Limits.InflightBytes.Int64() / 8, PackingBytes: b.cfg.Limits.InflightBytes.Int64() / 8})

@@ -255,3 +255,18 @@ func TestRemembersTheDayOfTopicsThatGetMost(t *testing.T) {
 	}
 	require.NotNil(t, l["busy"].day)
 }
+
+func TestLongestWaitIsUnknownBesideAnOlderLeader(t *testing.T) {
+	r := newRing(secondStep, seconds, true)
+	batches := [3][]int32{{1}, {1}, {1}}
+	r.add(100, &dialect.Sample{Acks: batches, Longest: []int64{0, 2000, 3000}})
+	r.add(100, &dialect.Sample{Longest: []int64{0, 1000, 4_000_000}})
+	r.add(100, &dialect.Sample{})
+	r.add(101, &dialect.Sample{Acks: batches, Longest: []int64{0, 2000, 3000}})
+	r.add(101, &dialect.Sample{Acks: batches})
+	var got [][]float64
+	for _, p := range r.points(102, 2, 1) {
+		got = append(got, []float64{p.LongestLeader, p.LongestQuorum, p.LongestISR})
+	}
+	require.Equal(t, [][]float64{{-1, 2, 4000}, {-1, -1, -1}}, got)
+}

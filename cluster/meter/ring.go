@@ -26,6 +26,35 @@ func (a *acks) add(s *dialect.Sample) {
 	}
 }
 
+// longest holds the longest wait under each rule, in microseconds.
+type longest struct {
+	waits      [3]float32
+	incomplete bool // a node of an older version appended batches
+}
+
+func longestOf(s *dialect.Sample) (l longest) {
+	for rule := range min(len(s.Longest), len(l.waits)) {
+		l.waits[rule] = float32(s.Longest[rule])
+	}
+	l.incomplete = len(s.Acks[0]) > 0 && len(s.Longest) == 0
+	return l
+}
+
+func (l *longest) merge(o longest) {
+	for rule, wait := range o.waits {
+		l.waits[rule] = max(l.waits[rule], wait)
+	}
+	l.incomplete = l.incomplete || o.incomplete
+}
+
+// millis returns a rule's longest wait, or -1 if there was none or it is unknown.
+func (l *longest) millis(rule int) float64 {
+	if l.incomplete || l.waits[rule] <= 0 {
+		return -1
+	}
+	return float64(l.waits[rule]) / 1000
+}
+
 // sum aggregates the samples of one step. The relative error of float32 is below one millionth.
 type sum struct {
 	at                 uint32 // step number since the Unix epoch; identifies stale ring slots
@@ -64,15 +93,16 @@ func (x *sum) merge(o *sum) {
 
 // ring is a ring buffer of time steps. Samples may arrive in any order within its span.
 type ring struct {
-	step  int64 // seconds
-	slots []sum
-	acks  []acks // parallel to slots; nil except for the cluster's rings
+	step    int64 // seconds
+	slots   []sum
+	acks    []acks    // parallel to slots; nil except for the cluster's rings
+	longest []longest // likewise
 }
 
 func newRing(step int64, steps int, withAcks bool) *ring {
 	l := &ring{step: step, slots: make([]sum, steps)}
 	if withAcks {
-		l.acks = make([]acks, steps)
+		l.acks, l.longest = make([]acks, steps), make([]longest, steps)
 	}
 	return l
 }
@@ -88,12 +118,13 @@ func (l *ring) add(at int64, s *dialect.Sample) {
 	if slot.at < n {
 		*slot = sum{at: n}
 		if l.acks != nil {
-			l.acks[i] = acks{}
+			l.acks[i], l.longest[i] = acks{}, longest{}
 		}
 	}
 	slot.add(s)
 	if l.acks != nil {
 		l.acks[i].add(s)
+		l.longest[i].merge(longestOf(s))
 	}
 }
 
@@ -102,7 +133,7 @@ func (l *ring) points(end int64, count, each int) []Point {
 	out := make([]Point, 0, count)
 	last := end / l.step
 	for first := last - int64(count*each); first < last; first += int64(each) {
-		x, a := sum{}, acks{}
+		x, a, waits := sum{}, acks{}, longest{}
 		for n := first; n < first+int64(each); n++ {
 			i := int(n) % len(l.slots)
 			if l.slots[i].at != uint32(n) {
@@ -110,6 +141,7 @@ func (l *ring) points(end int64, count, each int) []Point {
 			}
 			x.merge(&l.slots[i])
 			if l.acks != nil {
+				waits.merge(l.longest[i])
 				for rule := range a {
 					for k, c := range l.acks[i][rule] {
 						a[rule][k] += c
@@ -117,7 +149,9 @@ func (l *ring) points(end int64, count, each int) []Point {
 				}
 			}
 		}
-		out = append(out, point(first*l.step, float64(int64(each)*l.step), &x, &a))
+		p := point(first*l.step, float64(int64(each)*l.step), &x, &a)
+		p.LongestLeader, p.LongestQuorum, p.LongestISR = waits.millis(0), waits.millis(1), waits.millis(2)
+		out = append(out, p)
 	}
 	return out
 }
@@ -134,6 +168,8 @@ type Point struct {
 	Disk                float64 // the slowest write or flush, in milliseconds; -1: there was none
 	CPU                 float64 // cores
 	Memory, Conns       float64
+	// The longest wait that ended or went on, in milliseconds by rule; -1 if there was none or it is unknown. Set only for the cluster.
+	LongestLeader, LongestQuorum, LongestISR float64
 }
 
 func point(at int64, seconds float64, x *sum, a *acks) Point {

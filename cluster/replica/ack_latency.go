@@ -3,12 +3,13 @@ package replica
 import (
 	"time"
 
+	"cordwood/cluster/replica/internal/steady"
 	"cordwood/fsm/partition"
 	"cordwood/logstore/record"
 )
 
 const (
-	measuredMin = 32   // initial ring size
+	measuredMin = 4    // initial ring size
 	measuredMax = 1024 // maximum ring size; further batches are not measured
 )
 
@@ -17,7 +18,9 @@ const (
 //
 // Invariant: `first <= done[i] <= tail` and `tail - first <= len(ring)`.
 type ackTracker struct {
-	total partition.AckLatency
+	total  partition.AckLatency
+	steady steady.Tracker // weights by time, where total counts batches
+	epoch  int32          // leader epoch of the last batch; -1 before the first
 
 	ring  []measured // length is a power of two; batch number n is at n modulo the length
 	tail  int        // number of the next batch
@@ -90,25 +93,32 @@ func (a *ackTracker) complete(cursor int, point int64, now time.Time, into *part
 	return cursor
 }
 
-// reset drops the pending batches when leadership ends.
+// reset drops the ring and its pending batches.
 func (a *ackTracker) reset() {
 	a.ring, a.tail, a.first, a.done = nil, 0, 0, [3]int{}
 }
 
-// measure starts to measure a batch that arrived at the time at. The caller holds mu, and this replica leads.
-func (p *Partition) measure(last int64, at time.Time) {
-	if p.acks == nil {
-		p.acks = &ackTracker{}
-	}
-	p.acks.appended(last, at, p.node.now())
+// measure starts to measure an admitted batch that arrived at the time at. The caller holds mu, and this replica leads.
+func (p *Partition) measure(last int64, records int32, at time.Time) {
+	now := p.node.now()
+	p.acks.appended(last, at, now)
+	p.acks.steady.Appended(last, records, now)
+	p.advanceAcks(p.me, now)
 }
 
 // trackAcks runs after a step of the leader that may have moved a replica's position. The caller holds mu.
 func (p *Partition) trackAcks(by int32) {
-	if p.leader == nil || p.acks == nil || p.acks.first == p.acks.tail {
+	if p.leader == nil || p.acks == nil || p.acks.first == p.acks.tail && !p.acks.steady.Pending() {
 		return
 	}
-	waited := p.acks.advance(p.leader.Points(p.log), p.leader.HighWatermark(), by, p.node.now())
+	p.advanceAcks(by, p.node.now())
+}
+
+// advanceAcks completes the measured batches that each rule has acknowledged. The caller holds mu, and this replica leads.
+func (p *Partition) advanceAcks(by int32, now time.Time) {
+	points := p.leader.Points(p.log)
+	p.acks.steady.Advance(points.Quorum, points.InSync, by, now)
+	waited := p.acks.advance(points, p.leader.HighWatermark(), by, now)
 	if waited > 0 && by != p.me && by != partition.ByRecord {
 		p.node.committed(by, waited)
 	}

@@ -78,6 +78,9 @@ func (p *Partition) Append(b *appendRequest, now time.Time) (paused <-chan struc
 	if err != nil && isStorageError(err) {
 		p.fail(err)
 	}
+	if err != nil || info.Duplicate {
+		p.acks.steady.NotAppended()
+	}
 	if err == nil && p.leader != leader { // deposed during the write: the outcome is unknown, so the client retries
 		err = partition.ErrNotLeader
 	}
@@ -111,6 +114,9 @@ func (p *Partition) admit(b *appendRequest, acks int16, now time.Time) (l *parti
 	if err == nil {
 		err = p.mayAppend(acks, b.ack.internal != nil, now)
 	}
+	if errors.Is(err, partition.ErrNotEnoughReplicas) {
+		p.activeTracker(now).Rejected(now, leaderView{p})
+	}
 	switch {
 	case err != nil:
 		p.reject(b, err)
@@ -121,6 +127,7 @@ func (p *Partition) admit(b *appendRequest, acks int16, now time.Time) (l *parti
 		p.reject(b, ErrTooManyAppends)
 		return nil, 0, nil
 	}
+	p.activeTracker(now).Writing(now)
 	return l, l.Epoch(), nil
 }
 
@@ -155,8 +162,7 @@ func (p *Partition) appended(b *appendRequest, info logstore.AppendInfo, acks in
 	if info.Duplicate {
 		return
 	}
-	p.measure(info.Last, now)
-	p.trackAcks(p.me)
+	p.measure(info.Last, b.Header.Count, now)
 	if !e.Advanced {
 		p.notifyFollowers()
 	}

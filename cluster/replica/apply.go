@@ -282,7 +282,11 @@ func (m *Manager) drop(p *Partition) error {
 		m.topics.removeReplica(p.topic)
 		m.deletedLatency.Add(&measured)
 	}
+	lastOfName := m.topics.replicas[p.topic] == 0
 	m.mu.Unlock()
+	if lastOfName || m.image().TopicByID(p.id.Topic) == nil { // the name may belong to a new topic already
+		m.steady.forget(p.id.Topic)
+	}
 	m.session.forget(p.id)
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()

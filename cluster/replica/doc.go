@@ -76,6 +76,7 @@
 // Manager.reconcileMu, then Partition.writeMu, then Partition.mu, then leaf locks (Manager.mu, followerSession.mu, fetcher.mu,
 // flushPool.mu, callbacks.mu, pendingProduce.mu, throttle.mu, queues). No two leaf locks are held together, except fetcher.mu inside
 // Manager.mu. writeMu serialises log mutations and is held over their I/O, but not over the fsyncs that acknowledgements wait for.
+// steadyLatency.mu comes before Partition.mu, and no append takes it.
 //
 // # Disk durability
 //

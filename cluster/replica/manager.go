@@ -48,6 +48,7 @@ type Manager struct {
 	session  sessionQueue
 	periodic periodicTasks
 	counts   counts
+	steady   steadyLatency
 	flushes  *flushPool
 	calls    callbacks
 	orphans  loop.Waker
@@ -77,6 +78,7 @@ func NewManager(opt Options) (*Manager, error) {
 	}
 	m.run, m.cancel = context.WithCancel(context.Background())
 	m.launch = m.runFetcher
+	m.steady.origin = m.now()
 	m.alter = newAlterQueue(m)
 	m.flushes = newFlushPool()
 	m.session.changed = loop.NewWaker()

@@ -1,12 +1,14 @@
 package replica
 
 import (
+	"math"
 	"strconv"
 	"sync/atomic"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"cordwood/cluster/replica/internal/steady"
 	"cordwood/fsm/metadata"
 	"cordwood/fsm/partition"
 )
@@ -53,6 +55,7 @@ type collector struct {
 	hosted, leading, under, underMin, offline, quarantined                 *prometheus.Desc
 	truncated, isrChanges, dropped, storageFree, storageOffline, clockHeld *prometheus.Desc
 	raised, wouldBe, completedBy, unmeasured                               *prometheus.Desc
+	steadyWait, stalled, waitedFor                                         *prometheus.Desc
 	compactions, compacted, uncleanable, throttled                         *prometheus.Desc
 	followerBytes, redirects                                               *prometheus.Desc
 	stable, txnProducer, txnAge, txnAgeMax                                 *prometheus.Desc
@@ -95,6 +98,9 @@ func newCollector(m *Manager) *collector {
 		wouldBe:        d("produce_ack_would_be_seconds", "Time until batches would have been acknowledged under each rule.", "rule"),
 		completedBy:    d("ack_completed_by_total", "Batches whose commit this replica completed; record: a change of metadata did.", "replica"),
 		unmeasured:     d("produce_ack_unmeasured_total", "Batches not measured because too many were waiting."),
+		steadyWait:     d("produce_ack_steady_seconds", "Wait of a steady producer under each rule: one sample per millisecond in use.", "rule"),
+		stalled:        d("produce_ack_stalled_seconds_total", "Periods of 0.5 s or more without an acknowledgement, over all partitions.", "rule"),
+		waitedFor:      d("produce_ack_waited_seconds_total", "Time for which partitions waited for this replica.", "rule", "replica"),
 		dropped:        d("metrics_dropped_series", "Partitions without series of their own because there are too many."),
 		storageFree:    d("storage_free_bytes", "Free bytes of the log directory's file system.", "dir"),
 		clockHeld:      d("clock_ahead_seconds", "How far the wall clock jumped ahead of the time that retention uses; a restart accepts it."),
@@ -120,7 +126,9 @@ func newCollector(m *Manager) *collector {
 }
 
 // Histograms returns which of the metrics are histograms. The name distinguishes counters from gauges.
-func (c *collector) Histograms() []*prometheus.Desc { return []*prometheus.Desc{c.wouldBe} }
+func (c *collector) Histograms() []*prometheus.Desc {
+	return []*prometheus.Desc{c.wouldBe, c.steadyWait}
+}
 
 // Describe implements prometheus.Collector.
 func (c *collector) Describe(ch chan<- *prometheus.Desc) {
@@ -148,6 +156,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	c.topics(parts, gauge, count)
 	c.transactions(parts, gauge)
 	c.latency(ch)
+	c.steadyLatency(ch)
 	n := &c.m.counts
 	count(c.truncated, n.truncated.Load(), "false")
 	count(c.truncated, n.truncatedBelowHW.Load(), "true")
@@ -301,4 +310,34 @@ func (c *collector) latency(ch chan<- prometheus.Metric) {
 		ch <- prometheus.MustNewConstMetric(c.completedBy, prometheus.CounterValue, float64(n), replica)
 	}
 	ch <- prometheus.MustNewConstMetric(c.unmeasured, prometheus.CounterValue, float64(l.Skipped))
+}
+
+// The bounds of produce_ack_steady_seconds are the powers of two between these, which are also bounds of steady.Waits.
+const minSteadyBound, maxSteadyBound = 1.0 / (1 << 13), 64.0
+
+// steadyLatency reports the time-weighted measurements. Prometheus counts samples, so a millisecond of weight is one.
+func (c *collector) steadyLatency(ch chan<- prometheus.Metric) {
+	const samplesPerSecond = 1000
+	total := c.m.steady.nodeTotal()
+	for rule := range steady.Rules {
+		w := &total.Rules[rule]
+		samplesBelow := func(bound float64) uint64 {
+			weight := 0.0
+			for b := range w.Buckets() {
+				if b.High <= bound {
+					weight += b.Weight
+				}
+			}
+			return uint64(math.Round(weight * samplesPerSecond))
+		}
+		buckets := map[float64]uint64{}
+		for bound := minSteadyBound; bound <= maxSteadyBound; bound *= 2 {
+			buckets[bound] = samplesBelow(bound)
+		}
+		ch <- prometheus.MustNewConstHistogram(c.steadyWait, samplesBelow(math.Inf(1)), w.Integral*samplesPerSecond, buckets, rule.String())
+		ch <- prometheus.MustNewConstMetric(c.stalled, prometheus.CounterValue, w.Stalled, rule.String())
+		for _, share := range w.WaitedFor {
+			ch <- prometheus.MustNewConstMetric(c.waitedFor, prometheus.CounterValue, share.Seconds, rule.String(), strconv.Itoa(int(share.Replica)))
+		}
+	}
 }

@@ -33,6 +33,8 @@ type node interface {
 	beginDiskCall() diskCall
 	// committed calls Options.OnCommit.
 	committed(follower int32, waited time.Duration)
+	// collectWaits schedules Partition.collectWaits until that returns false.
+	collectWaits(p *Partition)
 	// followerReads reports Options.FollowerReads; lastResponse returns when a leader last responded to a fetch.
 	followerReads() bool
 	lastResponse(leader int32) time.Time
@@ -240,6 +242,9 @@ func (p *Partition) updateInEpoch(old, rec *metadata.Partition, role partition.R
 	p.rec, p.role = rec, role
 	if p.leader != nil {
 		p.node.countISRChange(len(rec.ISR) - len(old.ISR))
+		if p.acks != nil {
+			p.acks.steady.Charge(now, leaderView{p})
+		}
 		p.apply(p.leader.OnView(rec, p.node.brokers(), p.log, now))
 		p.trackAcks(partition.ByRecord)
 	}
@@ -325,6 +330,9 @@ func (p *Partition) becomeLeader(rec *metadata.Partition, epochStart int64, now 
 // stepDown leaves the current role. The caller holds mu.
 func (p *Partition) stepDown(to partition.Role) {
 	if p.leader != nil {
+		if p.acks != nil {
+			p.acks.steady.Interrupt(p.node.now(), leaderView{p})
+		}
 		p.leader = nil
 		p.endTransfer()
 		p.node.resigned()

@@ -153,6 +153,7 @@ func (m *Manager) periodicLoop(ctx context.Context) {
 		case <-ticker.C:
 		}
 		m.tick()
+		m.collectSteadyLatency()
 		m.retryReconcile()
 	}
 }

@@ -46,6 +46,7 @@ func (s *Steps) Begin(image *metadata.Image, reg Registration, found logstore.In
 func (s *Steps) Tick() {
 	s.resume()
 	s.tick()
+	s.collectSteadyLatency()
 	s.retryReconcile()
 }
 

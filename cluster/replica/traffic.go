@@ -1,6 +1,8 @@
 package replica
 
 import (
+	"time"
+
 	"cordwood/fsm/partition"
 	"cordwood/logstore/record"
 )
@@ -11,6 +13,8 @@ type Traffic struct {
 	In       int64                    // bytes that producers wrote
 	Out      int64                    // bytes that consumers read
 	Acks     partition.AckLatency     // without CompletedBy
+	// Longest is the longest wait that ended or goes on: for the leader, under the quorum rule and under the isr rule.
+	Longest [3]time.Duration
 }
 
 // traffic is a partition's previous sample. Only Manager.Traffic touches it.
@@ -25,6 +29,7 @@ type traffic struct {
 // it no lock.
 func (m *Manager) Traffic() Traffic {
 	t := Traffic{Appended: map[record.TopicID]int64{}, In: m.counts.written.Swap(0), Out: m.counts.read.Swap(0)}
+	t.Longest = m.steady.takeLongest()
 	for _, p := range m.unsorted() {
 		p.sample(&t)
 	}

@@ -1,6 +1,11 @@
 package partition
 
-import "time"
+import (
+	"slices"
+	"time"
+
+	"cordwood/fsm/metadata"
+)
 
 // AckBounds are the upper bounds of an AckHistogram's buckets; the last bucket is open.
 var AckBounds = [...]time.Duration{
@@ -92,4 +97,30 @@ func (l *Leader) Points(f Facts) Points {
 		p.InSync = l.minISROffset(f)
 	}
 	return p
+}
+
+// Awaited returns the replicas for which RuleQuorum or RuleISR waits before it commits an offset, regardless of the configured rule.
+func (l *Leader) Awaited(rule metadata.CommitRule, offset int64, f Facts) []int32 {
+	holds := func(id int32) bool { return l.positionOf(id, f) > offset }
+	switch {
+	case rule == metadata.RuleQuorum:
+		all := slices.Concat(l.rec.Replicas, l.rec.NewReplicas)
+		slices.Sort(all)
+		return slices.DeleteFunc(slices.Compact(all), holds)
+	case len(l.rec.ISR) < int(l.rec.MinISR):
+		return slices.DeleteFunc(slices.Clone(l.rec.Replicas), func(id int32) bool { return slices.Contains(l.rec.ISR, id) })
+	}
+	return slices.DeleteFunc(l.MaximalISR(), holds)
+}
+
+// WouldAccept reports whether MayAppend would find enough replicas for acks=all under RuleQuorum or RuleISR, regardless of the
+// configured rule.
+func (l *Leader) WouldAccept(rule metadata.CommitRule, brokers Brokers, now time.Time) bool {
+	needed := int(l.rec.MinISR)
+	enough := len(l.rec.ISR) >= needed
+	if rule == metadata.RuleQuorum {
+		needed = metadata.WriteQuorum(len(l.rec.Replicas), l.rec.MinISR)
+		enough = reachable(l.rec.Replicas, l.rec.MinISR, brokers) && reachable(l.rec.NewReplicas, l.rec.MinISR, brokers)
+	}
+	return enough && l.fetchedWithin(l.opt.LagMax, needed-1, now)
 }

@@ -87,6 +87,9 @@ func NewLeader(me int32, brokerEpoch int64, rec *metadata.Partition, epochStart 
 // Epoch is the leader epoch that this Leader leads in.
 func (l *Leader) Epoch() int32 { return l.rec.LeaderEpoch }
 
+// Since is when this leader epoch began on this replica.
+func (l *Leader) Since() time.Time { return l.since }
+
 // Record returns the latest applied partition record.
 func (l *Leader) Record() *metadata.Partition { return l.rec }
 

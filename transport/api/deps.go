@@ -253,6 +253,9 @@ type Deps struct {
 	TxnLogs  TxnLogs // if nil, transactional writes are rejected
 	// ImportLogs may be nil; then an importer cannot delete records.
 	ImportLogs ImportLogs
+	// SteadyLatency returns a topic's time-weighted acknowledgement latency on this node, since its start and in a recent window. May be
+	// nil.
+	SteadyLatency func(topic record.TopicID, window time.Duration) dialect.SteadyLatency
 	// Login verifies credentials. It is nil if no listener uses SASL.
 	Login *login.Checker
 	// History returns the newest changes of a partition's record that this node applied, oldest first; nil: none are kept.

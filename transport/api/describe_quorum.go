@@ -5,6 +5,7 @@ import (
 	"net"
 	"slices"
 	"strconv"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -68,7 +69,7 @@ func (h *Handlers) describeQuorum(r *transport.Request, req *kmsg.DescribeQuorum
 	resp.ErrorMessage = messageOrEmpty(nil)
 	img := h.Metadata.Image()
 	q := h.Controller.Quorum()
-	_, wantLatency := dialect.Field(&req.UnknownTags, dialect.TagAckLatency)
+	latencyQuery, wantLatency := dialect.Field(&req.UnknownTags, dialect.TagAckLatency)
 	_, wantClients := dialect.Field(&req.UnknownTags, dialect.TagUsers)
 	all := h.authorizeNoAudit(r, toDescribe, onCluster, access.ClusterName)
 	for _, requested := range req.Topics {
@@ -94,8 +95,7 @@ func (h *Handlers) describeQuorum(r *transport.Request, req *kmsg.DescribeQuorum
 		}
 		known := img.Topic(requested.Topic)
 		if wantLatency && known != nil {
-			latency := h.Replicas.AckLatency(known.ID)
-			t.UnknownTags.Set(dialect.TagAckLatency, dialect.EncodeAckLatency(&latency))
+			t.UnknownTags.Set(dialect.TagAckLatency, h.ackLatency(known.ID, latencyQuery).Encode())
 		}
 		if wantClients && all && known != nil {
 			t.UnknownTags.Set(dialect.TagUsers, h.clientsOf(known.ID).Encode())
@@ -103,6 +103,18 @@ func (h *Handlers) describeQuorum(r *transport.Request, req *kmsg.DescribeQuorum
 		resp.Topics = append(resp.Topics, t)
 	}
 	return resp
+}
+
+// ackLatency returns a topic's batch counts, and its time-weighted latency if the query names a window.
+func (h *Handlers) ackLatency(topic record.TopicID, query []byte) dialect.AckLatency {
+	counts := h.Replicas.AckLatency(topic)
+	latency := dialect.AckLatencyOf(&counts)
+	wanted, err := dialect.DecodeSteadyWanted(query)
+	if err == nil && wanted.WindowMillis > 0 && h.SteadyLatency != nil {
+		steady := h.SteadyLatency(topic, time.Duration(wanted.WindowMillis)*time.Millisecond)
+		latency.Steady = &steady
+	}
+	return latency
 }
 
 func (h *Handlers) describeMetadataLog(q *Quorum) kmsg.DescribeQuorumResponseTopicPartition {

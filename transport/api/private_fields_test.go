@@ -59,6 +59,20 @@ func TestSendsAckLatencyOnRequest(t *testing.T) {
 	require.EqualValues(t, 3, got.Raised)
 	require.EqualValues(t, 1, got.CompletedBy[2])
 	require.Nil(t, field(&topics[1].UnknownTags, dialect.TagAckLatency))
+
+	w.Handlers.SteadyLatency = func(_ record.TopicID, window time.Duration) dialect.SteadyLatency {
+		return dialect.SteadyLatency{Waiting: [3]float64{window.Seconds()}}
+	}
+	steadyFor := func(query []byte) *dialect.SteadyLatency {
+		req.UnknownTags.Set(dialect.TagAckLatency, query)
+		topics := w.Call(2, req).(*kmsg.DescribeQuorumResponse).Topics
+		got, err := dialect.DecodeAckLatency(field(&topics[0].UnknownTags, dialect.TagAckLatency))
+		require.NoError(t, err)
+		return got.Steady
+	}
+	require.Nil(t, steadyFor(nil))
+	require.Nil(t, steadyFor(dialect.SteadyWanted{WindowMillis: -1}.Encode()))
+	require.Equal(t, 30.0, steadyFor(dialect.SteadyWanted{WindowMillis: 30_000}.Encode()).Waiting[0])
 }
 
 func TestReportsLagOnRequest(t *testing.T) {

@@ -32,6 +32,8 @@ type Point struct {
 	Disk                float64 // milliseconds of the slowest write; -1: there was none
 	CPU                 float64 // cores
 	Memory, Conns       float64
+	// The longest wait that ended or went on, in milliseconds by rule; -1 if there was none or it is unknown. Set only for the cluster.
+	LongestLeader, LongestQuorum, LongestISR float64
 }
 
 // Now holds the metrics of the latest second that all nodes have reported.

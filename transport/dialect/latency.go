@@ -12,6 +12,8 @@ type AckLatency struct {
 	CompletedBy map[int32]int64 `json:"completedBy,omitempty"`
 	Skipped     int64           `json:"skipped"`
 	Raised      int64           `json:"raised"`
+	// Steady is present if the request had a SteadyWanted and the node knows it.
+	Steady *SteadyLatency `json:"steady,omitempty"`
 }
 
 // AckTimes is a partition.AckHistogram.
@@ -21,13 +23,16 @@ type AckTimes struct {
 }
 
 // EncodeAckLatency returns the body of TagAckLatency in a response.
-func EncodeAckLatency(a *partition.AckLatency) []byte {
+func EncodeAckLatency(a *partition.AckLatency) []byte { return AckLatencyOf(a).Encode() }
+
+// AckLatencyOf converts a node's counts.
+func AckLatencyOf(a *partition.AckLatency) AckLatency {
 	w := AckLatency{CompletedBy: a.CompletedBy, Skipped: a.Skipped, Raised: a.Raised}
 	for _, b := range partition.AckBounds {
 		w.Bounds = append(w.Bounds, b.Microseconds())
 	}
 	w.Leader, w.Quorum, w.ISR = timesOf(&a.Leader), timesOf(&a.Quorum), timesOf(&a.ISR)
-	return w.Encode()
+	return w
 }
 
 // Encode returns the bytes of the tagged field.

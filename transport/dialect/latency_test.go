@@ -38,3 +38,17 @@ func FuzzDecodeAckLatency(f *testing.F) {
 		}
 	})
 }
+
+func FuzzDecodeSteadyWanted(f *testing.F) {
+	f.Add(SteadyWanted{WindowMillis: 60_000}.Encode())
+	f.Add([]byte{})
+	f.Fuzz(func(t *testing.T, b []byte) {
+		wanted, err := DecodeSteadyWanted(b)
+		if err != nil {
+			return
+		}
+		if again, err := DecodeSteadyWanted(wanted.Encode()); err != nil || again != wanted {
+			t.Errorf("%+v came back as %+v, %v", wanted, again, err)
+		}
+	})
+}

@@ -22,6 +22,8 @@ type Sample struct {
 	Memory int64            `json:"m"` // resident bytes
 	Conns  int32            `json:"n"` // open connections of clients and nodes
 	Topics map[string]int64 `json:"t,omitempty"`
+	// Longest is the longest wait that ended or goes on, in microseconds, by rule as in Acks. Older versions never send it.
+	Longest []int64 `json:"l,omitempty"`
 }
 
 // PeerProbe is the result of probing a peer.

@@ -108,7 +108,8 @@ var fields = []privateField{
 			"voting replicas, start of the current change, loss epoch, safety"},
 	{TagReplicaOffsets, "DescribeQuorum", "response", "replica", "flushed offset, log start offset, int64 each; -1 unknown"},
 	{TagAckLatency, "DescribeQuorum", "both", "topic of the response",
-		"request: a flag; response, JSON: the topic's acknowledgement latency on this node under each commit rule"},
+		"request: a flag, or JSON: a recent window; response, JSON: the topic's acknowledgement latency on this node under each commit rule, " +
+			"by batches and, if the request has a window, weighted by time"},
 	{TagHistory, "DescribeTopicPartitions", "both", "partition of the response",
 		"request: a flag; response, JSON: recent changes to the partition's metadata"},
 	{TagLeft, "ListOffsets", "both", "partition",
