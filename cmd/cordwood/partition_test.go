@@ -154,7 +154,7 @@ func TestLatencyAddsUpAllNodes(t *testing.T) {
 		resp.Topics = append(resp.Topics, at)
 		return resp
 	})
-	r := cordwood(t, f.Addr, "", "topic", "latency", "orders", "-q")
+	r := cordwood(t, f.Addr, "", "topic", "latency", "orders", "-q", "-o", "wide")
 	golden(t, "topic-latency.txt", r.out)
 	if r.code != 0 {
 		t.Error(r)

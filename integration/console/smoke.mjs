@@ -83,6 +83,19 @@ export function smokeTests(browser, lab) {
 				assert.equal(headline, `p99 commit latency: ${p99.join(', ')}`);
 			}),
 
+		/** The response is replaced: a leader of an older version sends only batch counts, which must not be shown instead. */
+		unknownLatency: () =>
+			visit('compare.html', async (page) => {
+				const latency = await (await fetch(`${lab}/v1/topics/orders/latency`)).json();
+				latency.steady = { recent: null, sinceStart: null, unknown: 'node 1 runs an older version', leftOut: [] };
+				await page.setRequestInterception(true);
+				page.on('request', (r) =>
+					r.url().includes('/latency') ? r.respond({ contentType: 'application/json', body: JSON.stringify(latency) }) : r.continue(),
+				);
+				await page.waitForFunction(() => document.querySelector('h1').textContent === 'Commit latency is unknown');
+				assert.doesNotMatch(await page.$eval('#rules tbody', (el) => el.textContent), /\d/);
+			}),
+
 		groupLag: () =>
 			visit('groups.html', async (page) => {
 				const rendered = await page.waitForFunction(() => {

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -18,6 +19,8 @@ type Latency struct {
 	CompletedBy map[int32]int64 `json:"completedBy"` // batches, by the replica that completed their commit; -1: an ISR change
 	Skipped     int64           `json:"skipped"`     // batches that were not measured
 	Raised      int64           `json:"raised"`      // batches whose producer requested less than min.acks
+	// Steady weights by time. The other fields count batches, which understates stalls.
+	Steady SteadyLatency `json:"steady"`
 }
 
 // RuleLatency is one rule; times are milliseconds, interpolated within the buckets that leaders count in.
@@ -29,15 +32,32 @@ type RuleLatency struct {
 	P99     float64 `json:"p99Millis"`
 }
 
-// Latency adds up what all live nodes have measured of a topic since their start. A node that does not respond is a Gap.
+// Latency is LatencyWithin with DefaultLatencyWindow.
 func (c *Client) Latency(ctx context.Context, topic string) (*Latency, error) {
+	return c.LatencyWithin(ctx, topic, DefaultLatencyWindow)
+}
+
+// LatencyWithin adds up what all live nodes have measured of a topic since their start, and for Latency.Steady also in a recent window.
+// A node that does not respond is a Gap.
+func (c *Client) LatencyWithin(ctx context.Context, topic string, window time.Duration) (*Latency, error) {
+	if window < MinLatencyWindow || window > MaxLatencyWindow {
+		return nil, &OptionError{fmt.Errorf("the window must be from %s to %s, not %s", MinLatencyWindow, MaxLatencyWindow, window)}
+	}
 	topics, err := c.Topics(ctx, topic)
 	if err != nil {
 		return nil, err
 	}
-	sum, err := c.measured(ctx, topic)
+	cluster, err := c.basicCluster(ctx)
 	if err != nil {
 		return nil, err
+	}
+	reports, err := c.latencyReports(ctx, &topics[0], up(cluster.Nodes), window)
+	if err != nil {
+		return nil, err
+	}
+	sum := &dialect.AckLatency{CompletedBy: map[int32]int64{}}
+	for _, report := range reports {
+		addLatency(sum, report)
 	}
 	l := &Latency{Topic: topic, CompletedBy: sum.CompletedBy, Skipped: sum.Skipped, Raised: sum.Raised}
 	for _, p := range topics[0].Partitions {
@@ -46,53 +66,65 @@ func (c *Client) Latency(ctx context.Context, topic string) (*Latency, error) {
 	l.Rules = []RuleLatency{
 		latencyOf("leader", &sum.Leader, sum.Bounds), latencyOf("quorum", &sum.Quorum, sum.Bounds), latencyOf("isr", &sum.ISR, sum.Bounds),
 	}
+	l.Steady = steadyLatencyOf(&topics[0], cluster.Nodes, reports, window)
 	return l, nil
 }
 
-// measured adds up the counts of all live nodes.
-func (c *Client) measured(ctx context.Context, topic string) (*dialect.AckLatency, error) {
-	cluster, err := c.basicCluster(ctx)
-	if err != nil {
-		return nil, err
-	}
+// latencyReports returns the measurements of the nodes that respond, by node.
+func (c *Client) latencyReports(ctx context.Context, topic *Topic, nodes []Node,
+	window time.Duration) (map[int32]*dialect.AckLatency, error) {
 	var (
-		mu       sync.Mutex
-		fails    []Gap
-		reported int
-		sum      = &dialect.AckLatency{CompletedBy: map[int32]int64{}}
+		mu      sync.Mutex
+		fails   []Gap
+		reports = map[int32]*dialect.AckLatency{}
 	)
-	err = c.forEachNode(ctx, up(cluster.Nodes), func(id int32) {
-		req := kmsg.NewPtrDescribeQuorumRequest()
-		t := kmsg.NewDescribeQuorumRequestTopic()
-		t.Topic = topic
-		req.Topics = append(req.Topics, t)
-		req.UnknownTags.Set(dialect.TagAckLatency, nil)
-		resp, err := c.Broker(int(id)).Request(ctx, req)
+	err := c.forEachNode(ctx, nodes, func(id int32) {
+		report, err := c.latencyReport(ctx, topic, id, window)
 		mu.Lock()
 		defer mu.Unlock()
 		if err != nil {
 			fails = append(fails, Gap{fmt.Sprintf("node %d is left out", id), err})
-			return
-		}
-		for _, t := range resp.(*kmsg.DescribeQuorumResponse).Topics {
-			if m, ok := measuredOf(&t); ok {
-				reported++
-				addLatency(sum, &m)
-			}
+		} else if report != nil {
+			reports[id] = report
 		}
 	})
 	switch {
 	case err != nil:
 		return nil, err
-	case reported == 0 && len(fails) > 0:
+	case len(reports) == 0 && len(fails) > 0:
 		return nil, fmt.Errorf("%s: %w", fails[0].What, fails[0].Err)
-	case reported == 0:
-		return nil, fmt.Errorf("the nodes report no acknowledgement times of %s: %w", topic, ErrNotCordwood)
+	case len(reports) == 0:
+		return nil, fmt.Errorf("the nodes report no acknowledgement times of %s: %w", topic.Name, ErrNotCordwood)
 	}
 	for _, f := range fails {
 		c.gap(f.Err, "%s", f.What)
 	}
-	return sum, nil
+	return reports, nil
+}
+
+// latencyReport returns one node's measurements, or nil if it sent none.
+func (c *Client) latencyReport(ctx context.Context, topic *Topic, node int32, window time.Duration) (*dialect.AckLatency, error) {
+	timeout := nodeTimeout // a hung node must not hold up the report of the stall that it causes
+	if topic.ledBy(node) {
+		timeout = max(timeout, c.opt.Timeout/3)
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
+	defer cancel()
+	req := kmsg.NewPtrDescribeQuorumRequest()
+	t := kmsg.NewDescribeQuorumRequestTopic()
+	t.Topic = topic.Name
+	req.Topics = append(req.Topics, t)
+	req.UnknownTags.Set(dialect.TagAckLatency, dialect.SteadyWanted{WindowMillis: int32(window.Milliseconds())}.Encode())
+	resp, err := c.Broker(int(node)).Request(ctx, req)
+	if err != nil {
+		return nil, err
+	}
+	for _, t := range resp.(*kmsg.DescribeQuorumResponse).Topics {
+		if report, ok := measuredOf(&t); ok {
+			return &report, nil
+		}
+	}
+	return nil, nil
 }
 
 // measuredOf reads one node's counts of a topic; ok is false where it sent none.

@@ -45,6 +45,10 @@ type Figures struct {
 	Fewer      int     `json:"fewer"`   // under-replicated partitions
 	Offline    int     `json:"offline"` // partitions
 	Partitions int     `json:"partitions"`
+	// The longest wait in milliseconds that ended in this second or goes on, by rule.
+	LongestLeader float64 `json:"longestLeader"`
+	LongestQuorum float64 `json:"longestQuorum"`
+	LongestISR    float64 `json:"longestIsr"`
 }
 
 // Node is one node in a list.
@@ -97,6 +101,7 @@ func (a *session) cluster(p *snapshot) *Cluster {
 		Figures: Figures{
 			Written: unknown, In: unknown, Out: unknown,
 			Leader: now.Cluster.Leader, Quorum: now.Cluster.Quorum, ISR: now.Cluster.ISR, Acked: unknown,
+			LongestLeader: now.Cluster.LongestLeader, LongestQuorum: now.Cluster.LongestQuorum, LongestISR: now.Cluster.LongestISR,
 			Single: p.counts.singleISR, Fewer: p.counts.underReplicated, Offline: p.counts.offline, Partitions: p.counts.partitions,
 		},
 		Health: p.verdict(&now),

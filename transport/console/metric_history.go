@@ -36,6 +36,10 @@ type Past struct {
 	ISR     Values            `json:"isr"`
 	Disks   map[string]Values `json:"disks"`
 	CPUs    map[string]Values `json:"cpus"`
+	// As in Figures.
+	LongestLeader Values `json:"longestLeader"`
+	LongestQuorum Values `json:"longestQuorum"`
+	LongestISR    Values `json:"longestIsr"`
 }
 
 // wantsDay reports whether the requested range is 24h rather than 15m.
@@ -64,6 +68,9 @@ func serveMetricHistory(q *apiRequest) (any, error) {
 		out.Written, out.In = append(out.Written, ifSampled(&p, p.Written)), append(out.In, ifSampled(&p, p.In))
 		out.Out = append(out.Out, ifSampled(&p, p.Out))
 		out.Leader, out.Quorum, out.ISR = append(out.Leader, p.Leader), append(out.Quorum, p.Quorum), append(out.ISR, p.ISR)
+		out.LongestLeader = append(out.LongestLeader, p.LongestLeader)
+		out.LongestQuorum = append(out.LongestQuorum, p.LongestQuorum)
+		out.LongestISR = append(out.LongestISR, p.LongestISR)
 	}
 	for id, points := range nodes {
 		var disk, cpu Values

@@ -44,7 +44,7 @@ var routes = []route{
 		nil, Records{}, serveRecords},
 	{http.MethodPost, "/v1/topics/{topic}/records", "Produce a record and trace its replication", nil, NewRecord{}, Written{}, serveProduce},
 	{get, "/v1/topics/{topic}/latency", "Commit latency under each commit rule",
-		nil, nil, Latency{}, serveLatency},
+		[]param{{"window", "integer", "seconds that steady.recent covers: 10 to 300; 60 unless given"}}, nil, Latency{}, serveLatency},
 	{get, "/v1/topics/{topic}/past", "Partition changes and produce rate over time", []param{rangeParam("20 seconds")},
 		nil, TopicPast{}, serveTopicHistory},
 	{get, "/v1/groups", "All consumer groups, the most urgent first", nil, nil, Groups{}, serveGroups},

@@ -1,10 +1,47 @@
-// The commit latency of one topic under each commit rule.
-import { h, list, setText } from './dom.js';
-import { int, ms } from './format.js';
+// The commit latency of one topic under each commit rule, as a steady producer experiences it.
+import { h, list, segmented, setText } from './dom.js';
+import { and, count, ms } from './format.js';
 import { plainTable, row } from './table.js';
 
 export const ruleNames = { leader: 'leader only', quorum: 'quorum', isr: 'isr' };
 const waitsFor = { leader: 'The leader', quorum: 'A majority of replicas', isr: 'All in-sync replicas' };
+const periods = [
+	['recent', 'Last minute'],
+	['sinceStart', 'Since start'],
+];
+/** The age in milliseconds from which a pending batch is reported. */
+const longWait = 500;
+
+const seconds = (s) => ms(s * 1000);
+
+function mostAwaited(rule) {
+	const [top] = Object.entries(rule.waitedForSeconds).sort((a, b) => b[1] - a[1]);
+	return top ? `n${top[0]}: ${seconds(top[1])}` : '–';
+}
+
+/** The cells from p50 to Measured. */
+function figures(rule) {
+	if (!rule.measuredSeconds) return Array(6).fill('–');
+	const stalled = rule.stalledSeconds ? seconds(rule.stalledSeconds) : 'never';
+	return [ms(rule.p50Millis), ms(rule.p99Millis), ms(rule.maxMillis), stalled, mostAwaited(rule), seconds(rule.measuredSeconds)];
+}
+
+function headlineOf(period, periodId) {
+	if (!period) return 'Commit latency is unknown';
+	const measured = period.rules.filter((r) => r.rule !== 'leader' && r.measuredSeconds).map((r) => `${r.rule} ${ms(r.p99Millis)}`);
+	if (measured.length) return `p99 commit latency: ${measured.join(', ')}`;
+	return periodId === 'recent' ? 'No commits in the last minute' : 'No commits since the nodes started';
+}
+
+function notesOf(period, { unknown, leftOut }) {
+	if (!period) return [`Unknown, because ${unknown}.`];
+	const notes = period.rules
+		.filter((r) => r.waitingMillis >= longWait)
+		.map((r) => `Under ${ruleNames[r.rule]}, a batch is still waiting after ${ms(r.waitingMillis)}, so its figures are lower bounds.`);
+	if (period.leaderChanges) notes.push(`${count(period.leaderChanges, 'leader change')}: the time without a leader is not included.`);
+	if (leftOut.length) notes.push(`No measurements from ${and(leftOut.map((id) => `n${id}`))}.`);
+	return [...notes, 'Stalled adds up the periods of 0.5 s or more without an acknowledgement. Durations are sums over the partitions.'];
+}
 
 /**
  * The headline and the table are rendered from the same response, so they always agree.
@@ -12,26 +49,46 @@ const waitsFor = { leader: 'The leader', quorum: 'A majority of replicas', isr: 
  * @returns {{el: HTMLElement, update: (latency: object) => void}} update takes a Latency of openapi.json
  */
 export function latencyTable(headline) {
-	const columns = ['Rule', 'Waits for|opt', 'p50|num', 'p99|num', 'Batches|num opt', '_Active|quiet opt'],
+	const columns = [
+			'Rule',
+			'Waits for|opt',
+			'p50|num opt',
+			'p99|num',
+			'Max|num',
+			'Stalled|num',
+			'Waited most for|num opt',
+			'Measured|num opt',
+			'_Active|quiet opt',
+		],
 		body = h('tbody'),
 		note = h('p', { class: 'quiet small', style: 'margin-top:var(--s2)' });
-	const update = ({ rules, inForce, last }) => {
-		const measured = rules.filter((r) => r.rule !== 'leader' && r.batches).map((r) => `${r.rule} ${ms(r.p99Millis)}`);
-		setText(headline, measured.length ? `p99 commit latency: ${measured.join(', ')}` : 'No commits since the nodes started');
-		const [slowest] = Object.entries(last).sort((a, b) => b[1] - a[1])[0] || [];
-		setText(note, slowest ? `Commits most often wait for ${slowest}.` : '');
+	let periodId = 'recent',
+		latest = null;
+	const draw = () => {
+		if (!latest) return;
+		const period = latest.steady[periodId];
+		setText(headline, headlineOf(period, periodId));
+		setText(note, notesOf(period, latest.steady).join(' '));
 		list(
 			body,
-			rules,
+			period?.rules ?? Object.keys(ruleNames).map((rule) => ({ rule })),
 			(r) => r.rule,
 			(r) => row(columns, [ruleNames[r.rule], waitsFor[r.rule]]),
-			({ children: td }, r) => {
-				setText(td[2], r.batches ? ms(r.p50Millis) : '–');
-				setText(td[3], r.batches ? ms(r.p99Millis) : '–');
-				setText(td[4], int(r.batches));
-				setText(td[5], r.rule === inForce ? 'active' : '');
-			},
+			({ children: td }, r) => [...figures(r), r.rule === latest.inForce ? 'active' : ''].forEach((text, i) => setText(td[2 + i], text)),
 		);
 	};
-	return { el: h('div', {}, plainTable('Commit latency by rule', columns, body), note), update };
+	const choice = segmented(
+		'Period of the commit latency',
+		periods,
+		() => periodId,
+		(id) => {
+			periodId = id;
+			draw();
+		},
+	);
+	const update = (latency) => {
+		latest = latency;
+		draw();
+	};
+	return { el: h('div', {}, h('div', { class: 'tools' }, choice), plainTable('Commit latency by rule', columns, body), note), update };
 }

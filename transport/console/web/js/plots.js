@@ -9,6 +9,7 @@ let range = new URLSearchParams(location.search).get('range') === '24h' ? '24h' 
 
 /** The metric history: see Past in openapi.json. Grows with each event. */
 export const metrics = { t: [] };
+const series = ['written', 'in', 'out', 'leader', 'quorum', 'isr', 'longestLeader', 'longestQuorum', 'longestIsr'];
 let loading = null;
 
 /** Loads the history once for all plots of a page, and again when the range changes. */
@@ -44,9 +45,9 @@ subscribe((c) => {
 	const f = c.figures;
 	const orNull = (v) => (v < 0 ? null : v);
 	metrics.t.push(t);
-	for (const k of ['written', 'in', 'out', 'leader', 'quorum', 'isr']) metrics[k].push(orNull(f[k]));
+	for (const k of series) metrics[k].push(orNull(f[k]));
 	for (const [name, line] of Object.entries(metrics.disks)) line.push(orNull(c.nodes.find((n) => n.name === name)?.disk ?? -1));
-	const lines = [metrics.t, metrics.written, metrics.in, metrics.out, metrics.leader, metrics.quorum, metrics.isr, ...Object.values(metrics.disks)];
+	const lines = [metrics.t, ...series.map((k) => metrics[k]), ...Object.values(metrics.disks)];
 	if (metrics.t.length > 900) for (const l of lines) l.shift();
 });
 
@@ -67,25 +68,31 @@ const ranges = () =>
 	);
 
 /** The series differ in dash pattern as well as hue, because quorum and isr often overlap. */
-export const latencyChart = () =>
+const chartByRule = (label, { quorum, isr, leader }) =>
 	chart({
-		label: 'p99 commit latency by commit rule',
+		label,
 		data: () => metrics,
 		latest: () => cluster?.figures,
 		format: ms,
 		log: true,
 		seconds: 1440,
 		lines: [
-			{ key: 'quorum', name: 'quorum', color: '--series-1', width: 2 },
-			{ key: 'isr', name: 'isr', color: '--series-2', width: 2, dash: [6, 4] },
-			{ key: 'leader', name: 'leader only', color: '--series-3', width: 1 },
+			{ key: quorum, name: 'quorum', color: '--series-1', width: 2 },
+			{ key: isr, name: 'isr', color: '--series-2', width: 2, dash: [6, 4] },
+			{ key: leader, name: 'leader only', color: '--series-3', width: 1 },
 		],
 	});
+
+const latencyChart = () => chartByRule('p99 latency of batches by commit rule', { quorum: 'quorum', isr: 'isr', leader: 'leader' });
+
+/** Unlike a percentile of batches, this shows a stall while it lasts and at any rate of writes. */
+export const longestWaitChart = () =>
+	chartByRule('Longest wait by commit rule', { quorum: 'longestQuorum', isr: 'longestIsr', leader: 'longestLeader' });
 
 export async function plots(latency, traffic) {
 	latency.firstChild.className = traffic.firstChild.className = 'finding';
 	$('h2', traffic).replaceWith(h('div', { class: 'finding-row' }, h('h2', {}, 'Throughput'), ranges()));
-	setText($('h2', latency), 'p99 commit latency');
+	setText($('h2', latency), 'p99 commit latency of batches');
 	await loadHistory();
 	if (!metrics.t.length) return;
 	const latencyPlot = latencyChart();

@@ -1,7 +1,7 @@
 import { $, h, statusIcon, setText, cmd, setQuery, errorHandler } from '../dom.js';
 import { latencyTable, ruleNames } from '../latency.js';
 import { quote } from '../change.js';
-import { latencyChart, metrics, loadHistory } from '../plots.js';
+import { longestWaitChart, metrics, loadHistory } from '../plots.js';
 import { poll, requestWithRetry, subscribe } from '../source.js';
 
 /** The effect of each failure at replication factor 3: leader only, quorum, isr. */
@@ -43,7 +43,7 @@ export async function compare() {
 	commands();
 
 	const box = $('#rules');
-	const plot = h('section', { class: 'section', style: 'grid-column:1/-1;margin-top:var(--s6)' }, h('header', { class: 'finding' }, h('h2', {}, 'All topics: p99 per second, last 15 minutes')));
+	const plot = h('section', { class: 'section', style: 'grid-column:1/-1;margin-top:var(--s6)' }, h('header', { class: 'finding' }, h('h2', {}, 'All topics: longest wait per second, last 15 minutes')));
 	const latency = latencyTable($('#finding')),
 		errorBox = h('div');
 	const table = h('section', { class: 'section', style: 'grid-column:1/-1' }, errorBox, latency.el);
@@ -67,7 +67,7 @@ export async function compare() {
 		{ every: 3, failed: errorHandler(errorBox) },
 	);
 	setText($('#finding'), 'Compare commit rules');
-	setText($('#meaning'), 'Every rule is measured on the same batches of this topic, whichever is active. The table covers the time since the nodes started.');
+	setText($('#meaning'), 'What a steady producer experiences under each rule, measured on the traffic of this topic. A stall counts for as long as it lasts; idle time does not count.');
 
 	const { topics } = await requestWithRetry('topics').catch(() => ({ topics: [] }));
 	const all = topics.filter((x) => !x.internal && x.copies > 1);
@@ -77,7 +77,7 @@ export async function compare() {
 	if (topic) poller.refresh();
 	await loadHistory();
 	if (!metrics.t.length) return;
-	const c = latencyChart();
+	const c = longestWaitChart();
 	plot.firstChild.append(c.legend);
 	plot.append(c.el);
 	subscribe(c.update);
