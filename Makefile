@@ -402,6 +402,10 @@ bench-balance: build ## measure the planner with 10,000 partitions, and a client
 bench-mirror: build ## copy a topic from Kafka with mirror run and with MirrorMaker 2 (BENCH="-mb 10000 -rounds 1 -replicas 1 -alone"; needs Java and Maven)
 	go run ./integration/tools -bench-mirror $(BENCH)
 
+.PHONY: steady-latency
+steady-latency: build ## compare topic latency with what real producers measure, on an idle machine
+	$(LOOP) -run TestSteadyLatency
+
 .PHONY: slow-follower
 slow-follower: ROUNDS = 5
 slow-follower: build ## measure what a paused follower costs under each commit rule, on an idle machine
