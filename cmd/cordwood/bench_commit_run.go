@@ -152,7 +152,7 @@ func slowFailure(err error) error {
 	return err
 }
 
-// completedBy returns how many batches each replica committed; empty if no node reports it.
+// completedBy returns how many batches each replica completed; empty if no node reports it.
 func (r *benchRun) completedBy(ctx context.Context, s *benchProducer) map[int32]int64 {
 	ctx, cancel := context.WithTimeout(ctx, r.a.timeout)
 	defer cancel()
@@ -161,5 +161,18 @@ func (r *benchRun) completedBy(ctx context.Context, s *benchProducer) map[int32]
 		r.a.note("it is unknown which replicas completed the commits of %s: %s", s.topic, describe(err))
 		return map[int32]int64{}
 	}
-	return l.CompletedBy
+	return s.acknowledgedBy(l.CompletedBy, r.replicas[0])
+}
+
+// acknowledgedBy turns the replicas that completed the commits into those that the producer waited for. With acks=1 that is the leader
+// alone: the commit follows the acknowledgement.
+func (r benchRule) acknowledgedBy(committedBy map[int32]int64, leader int32) map[int32]int64 {
+	if r.acks != "1" {
+		return committedBy
+	}
+	byLeader := map[int32]int64{}
+	for _, batches := range committedBy {
+		byLeader[leader] += batches
+	}
+	return byLeader
 }

@@ -41,7 +41,7 @@ func measuredBench() *benchView {
 	for i, name := range []string{"leader", "quorum", "isr"} {
 		rule, _ := benchRules(name, "")
 		x := benchRuleResult{Rule: name, Acks: rule.acks, Records: 20000, PerSecond: 2000, P50: 1, P99: 2, P999: 3, Max: 4 + float64(40*i),
-			CompletedBy: map[int32]int64{2: 3, 3: 1}}
+			CompletedBy: rule.acknowledgedBy(map[int32]int64{2: 3, 3: 1}, v.Nodes[0])}
 		for n, q := range benchQuantiles {
 			x.Curve = append(x.Curve, benchPoint{q, float64(n + i)})
 		}

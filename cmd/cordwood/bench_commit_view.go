@@ -37,7 +37,7 @@ type benchRuleResult struct {
 	P99                 float64         `json:"p99Millis"`
 	P999                float64         `json:"p999Millis"`
 	Max                 float64         `json:"maxMillis"`
-	CompletedBy         map[int32]int64 `json:"completedBy"` // batches, by the replica that completed their commit
+	CompletedBy         map[int32]int64 `json:"completedBy"` // batches, by the last replica that their acknowledgement needed
 	SurvivesLeaderLoss  bool            `json:"survivesLeaderLoss"`
 	WritesWithNodesDown int             `json:"writesWithNodesDown"` // how many of the three may be down
 	Survives            string          `json:"survives"`
