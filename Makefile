@@ -214,6 +214,10 @@ partial-faults: AT_ONCE = 8
 partial-faults: build ## block a port or link, slow a disk, set a clock wrong: writes must resume and health must name the node (needs root; CASES=regexp,regexp SAMPLE=n)
 	$(LOOP) -run TestPartialFaults -cases '$(value CASES)' -sample $(SAMPLE)
 
+.PHONY: commit-scenarios
+commit-scenarios: build ## run scenarios of bench commit --scenarios, and compare its outages and losses with an independent client's
+	$(LOOP) -run TestScenarios
+
 .PHONY: nemesis
 nemesis: AT_ONCE = 3
 nemesis: build ## inject each fault of torture into real nodes, and check its effect and the recovery (CASES=regexp)

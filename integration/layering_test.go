@@ -87,6 +87,8 @@ var rules = []rule{
 		"the copier is a client of both clusters"},
 	{"cmd/cordwood/internal/backup", "cmd/cordwood/internal/ transport/client fsm/access fsm/metadata logstore/record",
 		"it reads and writes clusters as a client"},
+	{"cmd/cordwood/internal/scenarios", "integration/harness integration/torture/nemesis transport/client fsm/metadata",
+		"it measures a cluster from outside, like any client"},
 	{"cmd/", "cmd/cordwood/internal/ " +
 		"configs cluster/broker transport/certs transport/client fsm/access fsm/metadata fsm/promise logstore/machine logstore/record " +
 		"logstore/vfs " +

@@ -32,6 +32,8 @@ type benchOptions struct {
 	rules      []string
 	durability string
 	html       string
+	scenarios  bool
+	keep       bool
 
 	perSecond float64
 	bytes     int
@@ -62,29 +64,51 @@ func benchRules(name, durability string) (benchRule, bool) {
 
 func newBenchCommit(a *app) *cobra.Command {
 	var o benchOptions
-	cmd := &cobra.Command{Use: "commit", Short: "Compare the latency of the commit rules on this cluster", Args: takes(0, 0, "no arguments"),
+	cmd := &cobra.Command{Use: "commit [--scenarios [NAME...]]", Short: "Compare the commit rules, on this cluster or under faults",
+		Args: func(cmd *cobra.Command, args []string) error {
+			if o.scenarios {
+				return nil
+			}
+			return takes(0, 0, "no arguments without --scenarios")(cmd, args)
+		},
 		Long: "Create one topic for each commit rule, all on the same nodes with the same leader. Write to them alternately at the\n" +
 			"same rate, and compare when records were acknowledged, which replica completed the commits, and what each rule\n" +
 			"survives. The topics are deleted afterwards.\n\n" +
 			"--slow-node delays the replication of one node. This works only on nodes that run with dev_mode: true\n" +
-			"(for the compose cluster: make up DEV=1), which also permits console changes without authentication.",
-		Example: "  cordwood bench commit --rate 2000/s --size 1KiB --duration 10s --slow-node 3:+40ms --html commit.html",
-		RunE: func(cmd *cobra.Command, _ []string) error {
+			"(for the compose cluster: make up DEV=1), which also permits console changes without authentication.\n\n" + scenarioHelp(),
+		Example: "  cordwood bench commit --rate 2000/s --size 1KiB --duration 10s --slow-node 3:+40ms --html commit.html\n" +
+			"  cordwood bench commit --scenarios --html scenarios.html\n" +
+			"  cordwood bench commit --scenarios hung-follower two-disks-lost",
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if o.scenarios {
+				return a.benchScenarios(cmd, &o, args)
+			}
+			if o.keep {
+				return usage("--keep needs --scenarios")
+			}
 			if err := o.check(); err != nil {
 				return err
 			}
 			return a.benchCommit(cmd.Context(), &o)
 		}}
 	f := cmd.Flags()
-	f.StringVar(&o.rate, "rate", "1000/s", "Records per second")
+	f.StringVar(&o.rate, "rate", "1000/s", "Records per second; with --scenarios the default is "+scenarioRate)
 	f.StringVar(&o.size, "size", "1KiB", "Size of a record's value")
-	f.DurationVar(&o.duration, "duration", 10*time.Second, "Time for each rule, over all rounds")
+	f.DurationVar(&o.duration, "duration", 10*time.Second,
+		"Time for each rule, over all rounds; with --scenarios, of each fault, and the default is "+scenarioDuration.String())
 	f.IntVar(&o.rounds, "rounds", 5, "Rounds for each rule")
 	f.StringVar(&o.slow, "slow-node", "", "Node whose replication is delayed, and the delay, such as 3:+40ms")
 	f.StringSliceVar(&o.rules, "rules", []string{"leader", "quorum", "isr"}, "Rules to compare: leader, quorum, isr")
 	f.StringVar(&o.durability, "durability", "", "Commit durability: memory or disk (default: the topics' default)")
-	f.StringVar(&o.html, "html", "", "File to write an HTML page with the latency curves to")
-	return a.shaped(cmd, &benchView{})
+	f.StringVar(&o.html, "html", "", "File to write an HTML page with the latency curves or the scenarios' timelines to")
+	f.BoolVar(&o.scenarios, "scenarios", false, "Start local clusters and compare the rules under faults")
+	f.BoolVar(&o.keep, "keep", false, "With --scenarios: keep the nodes' logs and data")
+	return a.shapedBy(cmd, func() any {
+		if o.scenarios {
+			return &scenariosView{}
+		}
+		return &benchView{}
+	})
 }
 
 // Bounds of a benchmark.
