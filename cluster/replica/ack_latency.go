@@ -99,10 +99,14 @@ func (a *ackTracker) reset() {
 }
 
 // measure starts to measure an admitted batch that arrived at the time at. The caller holds mu, and this replica leads.
-func (p *Partition) measure(last int64, records int32, at time.Time) {
+func (p *Partition) measure(last int64, h *record.Header, at time.Time) {
 	now := p.node.now()
 	p.acks.appended(last, at, now)
-	p.acks.steady.Appended(last, records, now)
+	producer := h.ProducerID
+	if h.Count == 0 { // markers and imports come without a header
+		producer = -1
+	}
+	p.acks.steady.Appended(last, h.Count, producer, now)
 	p.advanceAcks(p.me, now)
 }
 

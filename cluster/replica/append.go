@@ -162,7 +162,7 @@ func (p *Partition) appended(b *appendRequest, info logstore.AppendInfo, acks in
 	if info.Duplicate {
 		return
 	}
-	p.measure(info.Last, b.Header.Count, now)
+	p.measure(info.Last, &b.Header, now)
 	if !e.Advanced {
 		p.notifyFollowers()
 	}

@@ -90,7 +90,8 @@ func (v *latencyView) notes() (notes []string) {
 	if period := v.Steady.SinceStart; period != nil {
 		for _, r := range period.Rules {
 			if r.Waiting >= longWaitMillis {
-				notes = append(notes, fmt.Sprintf("%s: a batch is still waiting after %.1fs, so these figures are lower bounds", r.Rule, r.Waiting/1000))
+				note := fmt.Sprintf("%s: a batch is still waiting after %.1fs, so these figures are lower bounds", r.Rule, r.Waiting/1000)
+				notes = append(notes, note)
 			}
 		}
 	}

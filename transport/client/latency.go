@@ -43,11 +43,11 @@ func (c *Client) LatencyWithin(ctx context.Context, topic string, window time.Du
 	if window < MinLatencyWindow || window > MaxLatencyWindow {
 		return nil, &OptionError{fmt.Errorf("the window must be from %s to %s, not %s", MinLatencyWindow, MaxLatencyWindow, window)}
 	}
-	topics, err := c.Topics(ctx, topic)
+	topics, err := hedged(ctx, func(ctx context.Context) ([]Topic, error) { return c.Topics(ctx, topic) })
 	if err != nil {
 		return nil, err
 	}
-	cluster, err := c.basicCluster(ctx)
+	cluster, err := hedged(ctx, c.basicCluster)
 	if err != nil {
 		return nil, err
 	}

@@ -23,6 +23,11 @@
 // charge it with the other rule's stall. Nor does it claim that the replicas were fast: time without evidence is left out, so it covers
 // less time.
 //
+// Conversely, a producer that the faster rule lets run would have been blocked under the slower one, and its records would have needed a
+// further round of replication. So a rule ignores a batch while it has maxInFlight batches of the same idempotent producer pending, and
+// treats the next one as held back. It then sees the batches that it would see if it were in force. The limits of other producers, and of
+// interleaved ones, are unknown. Their estimate is that of a producer without a limit, which is at least half of the true wait.
+//
 // # Idle time
 //
 // The time between c1 and a2 counts up to idleAfter. Without it, a fast rule would consist almost only of its stalls. A longer gap is

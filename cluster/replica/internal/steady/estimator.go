@@ -14,6 +14,9 @@ const (
 	// Neighbours in a queue are merged if they arrived within this fraction of the oldest one's age, which bounds the relative error.
 	mergeFraction = 16
 	maxPending    = 256
+
+	// maxInFlight is how many unacknowledged batches an idempotent producer may have in a partition.
+	maxInFlight = 5
 )
 
 // Values of batch.last for a batch that was rejected.
@@ -32,6 +35,7 @@ type batch struct {
 // estimator follows one rule. Times count from Tracker.origin.
 type estimator struct {
 	pending []batch
+	blocked bool // under this rule the producer could not have sent the latest batch, so the next one carries its records
 
 	// The batch acknowledged last. The time up to its arrival is in the distribution.
 	arrived, acked time.Duration
@@ -43,6 +47,8 @@ type estimator struct {
 }
 
 func (e *estimator) push(b batch) {
+	b.several = b.several || e.blocked
+	e.blocked = false
 	n := len(e.pending)
 	if n == 0 {
 		e.progressed = max(b.at, e.acked)

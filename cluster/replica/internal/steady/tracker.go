@@ -24,6 +24,9 @@ type Tracker struct {
 
 	writing      bool
 	writingSince time.Duration
+
+	producer int64 // of the latest batch
+	run      int64 // consecutive batches of that producer, if it is idempotent
 }
 
 // NewTracker returns a tracker for the leader with the given node id, whose first batch arrives now.
@@ -49,14 +52,22 @@ func (t *Tracker) Writing(at time.Time) { t.writing, t.writingSince = true, at.S
 // NotAppended ends an append that failed or was a duplicate.
 func (t *Tracker) NotAppended() { t.writing = false }
 
-// Appended ends an append; last is the offset of the batch's last record.
-func (t *Tracker) Appended(last int64, records int32, now time.Time) {
+// Appended ends an append. last is the offset of the batch's last record; producer is negative unless it is idempotent.
+func (t *Tracker) Appended(last int64, records int32, producer int64, now time.Time) {
 	t.writing = false
+	if producer < 0 || producer != t.producer {
+		t.producer, t.run = producer, 0
+	}
+	t.run++
 	b, elapsed := batch{last: last, at: t.writingSince, several: records > 1}, now.Sub(t.origin)
 	for rule := range Rules {
 		e := &t.rules[rule]
 		if original := e.rejection(); original != nil {
 			original.last = last // b is its retry
+		}
+		if t.run > maxInFlight && len(e.pending) >= maxInFlight {
+			e.blocked = true
+			continue
 		}
 		onlyAppendAwaited := len(e.pending) == 0
 		e.push(b)
@@ -140,7 +151,7 @@ func (t *Tracker) Interrupt(now time.Time, r Replicas) {
 	}
 	t.Charge(now, r)
 	if t.writing {
-		t.Appended(retriable, 1, now)
+		t.Appended(retriable, 1, -1, now)
 	}
 	for rule := range Rules {
 		e, w := &t.rules[rule], &t.stats.Rules[rule]

@@ -50,6 +50,13 @@ type scenario struct {
 	silent   func(now time.Duration) bool // no record is due; may be nil
 }
 
+func (s scenario) producer() int64 {
+	if s.inFlight == maxInFlight {
+		return 7
+	}
+	return -1
+}
+
 type sentBatch struct {
 	last int64
 	due  []time.Duration
@@ -82,7 +89,7 @@ func (s scenario) run(inForce Rule) (estimate *Stats, latencies []float64) {
 			batches, queued, active = append(batches, b), nil, true
 			tracker.Activate()
 			tracker.Writing(start.Add(now))
-			tracker.Appended(b.last, int32(len(b.due)), start.Add(now))
+			tracker.Appended(b.last, int32(len(b.due)), s.producer(), start.Add(now))
 		}
 		if active && now%(250*ms) == 0 {
 			active = tracker.Collect(start.Add(now), replicas{}, estimate)
@@ -140,11 +147,10 @@ func TestEstimatesMatchTheProducerUnderEachRule(t *testing.T) {
 					estimates[Quorum], truth[Quorum] = s.run(Quorum)
 					estimates[ISR], truth[ISR] = s.run(ISR)
 					for inForce := Quorum; inForce <= ISR; inForce++ {
-						// The other rule's estimate lacks the queueing that a limit of requests in flight would add.
 						for rule := Quorum; rule <= ISR; rule++ {
-							factor := 2.2
-							if rule == inForce {
-								factor = 1.5
+							factor := 1.5
+							if rule != inForce && inFlight == 1 {
+								factor = 2.2 // the leader cannot know this limit; 2, and half a bucket
 							}
 							want := truth[rule][len(truth[rule])*99/100]
 							got := quantile(&estimates[inForce].Rules[rule], 0.99)
@@ -199,7 +205,7 @@ func appendOne() *Tracker {
 	tracker := NewTracker(1, start)
 	tracker.Activate()
 	tracker.Writing(start)
-	tracker.Appended(0, 1, start)
+	tracker.Appended(0, 1, -1, start)
 	return &tracker
 }
 
@@ -249,7 +255,7 @@ func TestRejectionLastsUntilTheRetryIsAcknowledged(t *testing.T) {
 	}
 	retried := start.Add(2 * time.Second)
 	tracker.Writing(retried)
-	tracker.Appended(0, 200, retried)
+	tracker.Appended(0, 200, -1, retried)
 	tracker.Advance(1, 1, 2, retried.Add(ms))
 	var seen Stats
 	tracker.Peek(retried.Add(ms), replicas{}, &seen)
@@ -263,7 +269,7 @@ func TestLongStallKeepsFewBatches(t *testing.T) {
 	for i := range int64(200_000) {
 		now := start.Add(time.Duration(i) * 50 * time.Microsecond)
 		tracker.Writing(now)
-		tracker.Appended(i+1, 1, now)
+		tracker.Appended(i+1, 1, -1, now)
 		tracker.Advance(i+2, 0, 2, now)
 	}
 	require.LessOrEqual(t, len(tracker.rules[ISR].pending), maxPending)
@@ -297,7 +303,7 @@ func batchCycle() func() {
 		now, last = now.Add(ms), last+1
 		tracker.Activate()
 		tracker.Writing(now)
-		tracker.Appended(last, 10, now.Add(20*time.Microsecond))
+		tracker.Appended(last, 10, 7, now.Add(20*time.Microsecond))
 		tracker.Advance(last, last, 1, now.Add(20*time.Microsecond))
 		tracker.Advance(last+1, last, 2, now.Add(200*time.Microsecond))
 		tracker.Advance(last+1, last+1, 3, now.Add(300*time.Microsecond))
