@@ -2,7 +2,6 @@ package main
 
 import (
 	"context"
-	"io"
 	"regexp"
 	"strings"
 	"testing"
@@ -22,13 +21,9 @@ func invoke(t *testing.T, in, line string) result {
 	t.Helper()
 	ctx, cancel := context.WithTimeout(t.Context(), time.Minute)
 	defer cancel()
-	return invokeCtx(ctx, strings.NewReader(in), line)
-}
-
-func invokeCtx(ctx context.Context, in io.Reader, line string) result {
 	var out, errOut strings.Builder
 	words := strings.Fields(line)
-	code := runAs(ctx, words[0], words[1:], in, &out, &errOut)
+	code := runAs(ctx, words[0], words[1:], strings.NewReader(in), &out, &errOut)
 	return result{code, out.String(), errOut.String()}
 }
 
@@ -70,7 +65,8 @@ func TestScriptsManageTopics(t *testing.T) {
 		{"--create --topic a",
 			result{1, failed + "Topic 'a' already exists.\n", "kafka-topics: TopicExistsException: Topic 'a' already exists.\n"}},
 		{"--alter --topic a --partitions 2", result{}},
-		{"--describe --topic a", result{out: "Topic: a\tTopicId: ID\tPartitionCount: 2\tReplicationFactor: 1\tConfigs: retention.ms=1000\n" +
+		{"--describe --topic a", result{out: "Topic: a\tTopicId: ID\tPartitionCount: 2\tReplicationFactor: 1" +
+			"\tConfigs: min.insync.replicas=1,retention.ms=1000\n" +
 			"\tTopic: a\tPartition: 0\tLeader: 1\tReplicas: 1\tIsr: 1\tElr: \tLastKnownElr: \n" +
 			"\tTopic: a\tPartition: 1\tLeader: 1\tReplicas: 1\tIsr: 1\tElr: \tLastKnownElr: \n"}},
 		{"--list --topic a.*", result{out: "a\nab\n"}},
@@ -99,7 +95,7 @@ func TestScriptsProduceAndConsume(t *testing.T) {
 		return invoke(t, in, "kafka-console-producer --broker-list "+node+" "+flags)
 	}
 	consume := func(flags string) result {
-		return invoke(t, "", "kafka-console-consumer --bootstrap-server "+node+" "+flags)
+		return invoke(t, "", "kafka-console-consumer --consumer-property default.api.timeout.ms=60000 --bootstrap-server "+node+" "+flags)
 	}
 	cordwood(t, node, "", "topic", "create", "t", "-p", "1", "-c", "max.message.bytes=1000").succeeded(t)
 

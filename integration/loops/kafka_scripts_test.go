@@ -36,9 +36,9 @@ var scriptSteps = []struct {
 	{line: "kafka-topics $PLAIN --list"},
 	{line: "kafka-topics $PLAIN --create --topic keyed --partitions 3 --replication-factor 1 --config retention.ms=86400000 " +
 		"--config cleanup.policy=compact,delete"},
-	{line: "kafka-topics $SASL --create --if-not-exists --topic=plain.v1 -partitions 1 --replication 1"},
+	{line: "kafka-topics $SASL --create --if-not-exists --topic=plain.v1 -partitions 1 --replication-factor=1"},
 	{line: "kafka-topics $PLAIN --create --if-not-exists --topic keyed"},
-	{line: "kafka-topics $PLAIN --create --topic keyed"},
+	{line: "kafka-topics $PLAIN --create --topic keyed", ownWording: true}, // ours has the words of Kafka's broker, not the node's
 	{line: "kafka-topics $PLAIN --create --topic wide --replication-factor 3", ownWording: true},
 	{line: "kafka-topics $PLAIN --alter --topic keyed --partitions 4"},
 	{line: "kafka-topics $PLAIN --describe --topic keyed"},
@@ -88,7 +88,7 @@ func TestScriptsMatchKafkasTools(t *testing.T) {
 			got.Stdout, _, _ = strings.Cut(got.Stdout, " : ")
 		}
 		t.Logf("%s: exit code %d\n%s", step.line, want.Code, want.Stdout)
-		assert.Equal(t, want.Code, got.Code, "%s\nKafka: %s\nCordwood: %s", step.line, want.Stderr, got.Stderr)
+		require.Equal(t, want.Code, got.Code, "%s\nKafka: %s\nCordwood: %s", step.line, want.Stderr, got.Stderr)
 		assert.Equal(t, want.Stdout, got.Stdout, step.line)
 		for _, parsed := range []string{`Processed a total of \d+ messages`, "TimeoutException", "TopicExistsException"} {
 			re := regexp.MustCompile(parsed)

@@ -158,7 +158,8 @@ func printAPIVersions(ctx context.Context, c *client.Client, out io.Writer) erro
 }
 
 // javaNames converts kmsg's names of APIs to Kafka's.
-var javaNames = strings.NewReplacer("ACL", "Acl", "SASL", "Sasl", "ID", "Id", "SCRAM", "Scram")
+var javaNames = strings.NewReplacer("ACL", "Acl", "SASL", "Sasl", "ID", "Id", "SCRAM", "Scram",
+	"AlterPartitionAssignments", "AlterPartitionReassignments")
 
 func apiVersions(ctx context.Context, broker kmsg.Requestor) (string, error) {
 	req := kmsg.NewPtrApiVersionsRequest()

@@ -104,10 +104,11 @@ func (a *arguments) offset() (*kgo.Offset, error) {
 
 func (consumer *Consumer) configure(cmd *Command, p *properties) {
 	cmd.Consumer = consumer
-	cmd.Timeout = p.apiTimeout(defaultTimeout)
+	timeout := defaultTimeout
 	if consumer.IdleTimeout >= 0 { // a short one must not cut off the handshake
-		cmd.Timeout = min(cmd.Timeout, max(consumer.IdleTimeout, probeTimeout))
+		timeout = min(timeout, max(consumer.IdleTimeout, probeTimeout))
 	}
+	cmd.Timeout = p.apiTimeout(timeout)
 	group := p.text("group.id", consumer.Group)
 	_, hasReset := p.lookup("auto.offset.reset")
 	earliest := p.choice("auto.offset.reset", "latest", "earliest") == "earliest"

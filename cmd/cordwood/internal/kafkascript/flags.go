@@ -46,7 +46,7 @@ type arguments struct {
 	operands   []string
 }
 
-// parse follows Kafka's option parser rather than POSIX: one dash is as good as two, and a flag may be abbreviated.
+// parse follows Kafka's option parser rather than POSIX: one dash is as good as two.
 func (s *script) parse(args []string) (*arguments, error) {
 	parsed := &arguments{flags: map[string][]string{}, properties: map[string]string{}}
 	for len(args) > 0 {
@@ -90,28 +90,14 @@ func (s *script) parse(args []string) (*arguments, error) {
 	return parsed, nil
 }
 
-// find returns the flag that has this name, or else the only one that begins with it.
 func (s *script) find(spelling string) (flag, error) {
-	name := strings.TrimPrefix(strings.TrimPrefix(spelling, "-"), "-")
-	var candidates []flag
+	name := strings.TrimPrefix(spelling[1:], "-")
 	for _, f := range slices.Concat(s.flags, commonFlags) {
 		if slices.Contains(f.names(), name) {
 			return f, nil
 		}
-		if name != "" && slices.ContainsFunc(f.names(), func(full string) bool { return strings.HasPrefix(full, name) }) {
-			candidates = append(candidates, f)
-		}
 	}
-	if len(candidates) > 1 { // older versions lack the flags that made an abbreviation such as --bootstrap ambiguous
-		candidates = slices.DeleteFunc(candidates, func(f flag) bool { return f.rejected != "" })
-	}
-	switch len(candidates) {
-	case 0:
-		return flag{}, fmt.Errorf("%s is not supported: --help lists the flags; for more, use `%s`", spelling, s.instead)
-	case 1:
-		return candidates[0], nil
-	}
-	return flag{}, fmt.Errorf("%s is ambiguous: write --%s or --%s", spelling, candidates[0].name, candidates[1].name)
+	return flag{}, fmt.Errorf("%s is not supported: --help lists the flags; for more, use `%s`", spelling, s.instead)
 }
 
 func (a *arguments) has(name string) bool { return len(a.flags[name]) > 0 }

@@ -62,7 +62,7 @@ func TestFlagSpellings(t *testing.T) {
 	for _, args := range [][]string{
 		{"--bootstrap-server", "b:1", "--create", "--partitions", "3", "--config", "a=b", "--config", "c=d=e"},
 		{"--bootstrap-server=b:1", "--create", " ", "--partitions=3", "--config=a=b", "--config=c=d=e", "\r"},
-		{"--bootstrap", "b:1", "-create", "--partition", "3", "-config", "a=b", "--conf", "c=d=e"},
+		{"-bootstrap-server", "b:1", "-create", "-partitions", "3", "-config", "a=b", "-config=c=d=e"},
 	} {
 		parsed, err := topicsScript.parse(args)
 		require.NoError(t, err, args)
@@ -82,7 +82,6 @@ func TestRejections(t *testing.T) {
 		{"kafka-topics --list", "--bootstrap-server HOST:PORT is required"},
 		{topics + "--list --force", "--force is not supported: --help lists the flags; for more, use `cordwood topic`"},
 		{topics + "--list --create", "give exactly one of --create, --list, --describe, --alter and --delete"},
-		{topics + "--de", "--de is ambiguous: write --describe or --delete"},
 		{topics + "--delete", "--delete needs --topic"},
 		{topics + "--list=true", "--list takes no value"},
 		{topics + "--create --topic", "--topic needs a value: NAME|REGEXP"},
@@ -156,7 +155,7 @@ func TestDescriptionOfUnhealthyPartitions(t *testing.T) {
 
 func FuzzScriptArguments(f *testing.F) {
 	f.Add("--bootstrap-server b:1 --create --topic t --replica-assignment 1:2,2:1 --config a=b")
-	f.Add("--bootstrap b:1 --topic t --partition 0 --offset 7 --property print.key=true")
+	f.Add("--bootstrap-server b:1 --topic t --partition 0 --offset 7 --property print.key=true")
 	f.Add("--broker-list=b:1 --topic t --compression-codec --property headers.separator=;")
 	f.Add("kafka-ready -b b:1 1 20")
 	f.Fuzz(func(t *testing.T, line string) {
