@@ -215,6 +215,7 @@ partial-faults: build ## block a port or link, slow a disk, set a clock wrong: w
 	$(LOOP) -run TestPartialFaults -cases '$(value CASES)' -sample $(SAMPLE)
 
 .PHONY: commit-scenarios
+commit-scenarios: AT_ONCE = 3
 commit-scenarios: build ## run scenarios of bench commit --scenarios, and compare its outages and losses with an independent client's
 	$(LOOP) -run TestScenarios
 

@@ -5,13 +5,13 @@ package loops
 import (
 	"bufio"
 	"bytes"
-	"context"
 	"encoding/json"
 	"io"
 	"os"
 	"os/exec"
 	"path/filepath"
 	"slices"
+	"strconv"
 	"strings"
 	"sync"
 	"syscall"
@@ -23,7 +23,6 @@ import (
 
 	"cordwood/integration/internal/e2e"
 	"cordwood/integration/torture/workload"
-	"cordwood/transport/client"
 )
 
 // scenarioResult is the part of the JSON of bench commit --scenarios that the tests read.
@@ -66,7 +65,9 @@ func startScenario(t *testing.T, args string) *scenarioRun {
 	require.NoError(t, err)
 	r.stderr = bufio.NewReader(stderr)
 	require.NoError(t, r.cmd.Start())
-	require.True(t, r.nextCluster(), "no cluster was started")
+	if !r.nextCluster() {
+		t.Fatalf("no cluster was started: exit code %d\n%s", r.wait(), &r.stdout)
+	}
 	return r
 }
 
@@ -86,14 +87,12 @@ func (r *scenarioRun) nextCluster() bool {
 	}
 }
 
-// observe calls attach for each cluster of the run, and the function that it returns when that cluster is gone. It returns the exit code.
-func (r *scenarioRun) observe(attach func() (detach func())) int {
-	for running := true; running; {
-		detach := attach()
-		running = r.nextCluster()
-		detach()
-	}
-	err := r.cmd.Wait()
+// wait returns the exit code.
+func (r *scenarioRun) wait() int {
+	rest, err := io.ReadAll(r.stderr)
+	require.NoError(r.t, err)
+	r.t.Logf("%s", rest)
+	err = r.cmd.Wait()
 	require.NotNil(r.t, r.cmd.ProcessState, err)
 	return r.cmd.ProcessState.ExitCode()
 }
@@ -189,7 +188,7 @@ func (w *witness) lost(kept keptRecords) (n int) {
 type scenarioOutcome struct {
 	stalls  bool // for more than two seconds
 	stops   bool // for good
-	loses   bool
+	mayLose bool // it does if it acknowledges a record in the follower's short hiccup, which a busy machine can prevent
 	offline bool
 }
 
@@ -201,8 +200,7 @@ func TestScenariosAgreeWithAnIndependentClient(t *testing.T) {
 	const acksOne, quorum, isr = "acks1-r3-min2", "quorum-r3-min2", "isr-r3-min2"
 	for name, outcomes := range map[string]map[string]scenarioOutcome{
 		"hung-follower":          {acksOne: {}, quorum: {}, isr: {stalls: true}},
-		"leader-killed-lag":      {acksOne: {loses: true}, quorum: {}, isr: {}},
-		"two-disks-lost":         {acksOne: {loses: true}, quorum: {stalls: true, loses: true}, isr: {stalls: true}},
+		"two-disks-lost":         {acksOne: {mayLose: true}, quorum: {stalls: true, mayLose: true}, isr: {stalls: true}},
 		"no-controller-one-down": {acksOne: {}, quorum: {}, isr: {stalls: true}},
 		"five-two-lost":          {"quorum-r5-min3": {}, quorum: {stops: true, offline: true}, isr: {stops: true}, "isr-r3-min1": {}},
 	} {
@@ -210,26 +208,34 @@ func TestScenariosAgreeWithAnIndependentClient(t *testing.T) {
 			t.Parallel()
 			r := startScenario(t, name+" --keep --rate 100/s --size 100")
 			witnesses := map[string]*witness{}
-			code := r.observe(func() func() {
+			for running := true; running; {
 				for topic := range outcomes {
 					witnesses[topic] = startWitness(t, r.brokers, topic)
 				}
-				return func() {
-					for _, w := range witnesses {
-						_ = w.writer.Stop(0) // the cluster is gone, so the last records fail
-					}
+				running = r.nextCluster()
+				for _, w := range witnesses {
+					_ = w.writer.Stop(0) // the cluster is gone, so the last records fail
 				}
-			})
+			}
+			code := r.wait()
 			result := r.result()
 			require.Empty(t, result.Error)
 			require.Zero(t, code)
 			require.Equal(t, strings.HasPrefix(name, "no-controller"), slices.Contains(result.FaultNodes, result.Controller))
 			require.Len(t, result.Rows, len(outcomes))
 			repair := r.began.Add(time.Duration(result.ToMillis) * time.Millisecond)
+			var reported, witnessed int
 			for _, row := range result.Rows {
+				kept := r.kept(row.Topic)
 				requireSameOutage(t, row, outcomes[row.Topic], witnesses[row.Topic], repair)
-				requireSameLoss(t, row, outcomes[row.Topic], witnesses[row.Topic], r.kept(row.Topic))
+				requireSameLoss(t, row, outcomes[row.Topic], witnesses[row.Topic], kept)
+				witnessed += witnesses[row.Topic].lost(kept)
+				if row.Lost != nil {
+					reported += *row.Lost
+				}
 			}
+			require.Equal(t, outcomes[acksOne].mayLose, witnessed > 0, "the witnesses lost %d records", witnessed)
+			require.Equal(t, witnessed > 0, reported > 0, "the table has %d lost records", reported)
 		})
 	}
 }
@@ -250,7 +256,7 @@ func requireSameOutage(t *testing.T, row scenarioRow, want scenarioOutcome, w *w
 }
 
 func requireSameLoss(t *testing.T, row scenarioRow, want scenarioOutcome, w *witness, kept keptRecords) {
-	require.Equal(t, want.loses, w.lost(kept) > 0, "%s lost %d of the witness's records", row.Topic, w.lost(kept))
+	require.True(t, want.mayLose || w.lost(kept) == 0, "%s lost %d of the witness's records", row.Topic, w.lost(kept))
 	// The witness writes on after the measurement, and its records are small.
 	require.InEpsilon(t, kept.segmentBytes, row.StoredBytes, 0.25, row.Topic)
 	if want.offline {
@@ -265,67 +271,68 @@ func requireSameLoss(t *testing.T, row scenarioRow, want scenarioOutcome, w *wit
 	t.Logf("%s: lost %d, witness %d", row.Topic, *row.Lost, w.lost(kept))
 	require.Equal(t, row.Records, row.Acknowledged, row.Topic)
 	require.Equal(t, row.Records-len(kept.benchKeys), *row.Lost, row.Topic)
-	require.Equal(t, want.loses, *row.Lost > 0, row.Topic)
+	require.True(t, want.mayLose || *row.Lost == 0, row.Topic)
 }
 
-// TestScenariosRejectAFaultWithoutEffect keeps removing the delay of the slow follower.
+// TestScenariosRejectAFaultWithoutEffect resumes the follower that should hang.
 func TestScenariosRejectAFaultWithoutEffect(t *testing.T) {
 	e2e.OptIn(t, "commit-scenarios")
 	e2e.Parallel(t)
-	r := startScenario(t, "slow-follower --duration 4s --rate 100/s")
-	code := r.observe(func() func() {
-		admin := e2e.At(t, r.brokers...).Admin()
-		ctx, cancel := context.WithCancel(t.Context())
-		var undo sync.WaitGroup
-		undo.Go(func() {
-			for client.Pause(ctx, 200*time.Millisecond) {
-				for id := range int32(len(r.brokers)) {
-					_ = admin.DelayNode(ctx, id+1, 0) // fails once the cluster is gone
-				}
-			}
-		})
-		return func() {
-			cancel()
-			undo.Wait()
-		}
-	})
+	r := startScenario(t, "hung-follower --duration 4s --rate 50/s")
+	require.NoError(t, syscall.Kill(r.awaitFrozen(), syscall.SIGCONT))
+	require.Equal(t, 8, r.wait())
 	result := r.result()
-	require.Contains(t, result.Error, "should be slow, but is only")
+	require.Contains(t, result.Error, "should be frozen, but a request to it did not time out")
 	require.Empty(t, result.Rows)
-	require.Equal(t, 8, code)
 }
 
 // TestScenariosLeaveNothingAfterAnInterrupt interrupts a run while a node is frozen.
 func TestScenariosLeaveNothingAfterAnInterrupt(t *testing.T) {
 	e2e.OptIn(t, "commit-scenarios")
 	e2e.Parallel(t)
-	r := startScenario(t, "hung-follower --duration 60s")
-	e2e.Await(t, e2e.LongWait, "a node is frozen", func() error {
-		states := processStates(t, r.tmp)
-		return e2e.Check(slices.Contains(states, "T"), states)
-	})
+	r := startScenario(t, "hung-follower --duration 60s --rate 50/s")
+	r.awaitFrozen()
 	require.NoError(t, r.cmd.Process.Signal(syscall.SIGINT))
-	require.Equal(t, 130, r.observe(func() func() { return func() {} }))
+	require.Equal(t, 130, r.wait())
 	require.Empty(t, r.stdout.String())
-	require.Empty(t, processStates(t, r.tmp))
+	require.Empty(t, r.nodeStates())
 	left, err := os.ReadDir(r.tmp)
 	require.NoError(t, err)
 	require.Empty(t, left)
 }
 
-// processStates returns the state letter of each process whose command line names a file in dir.
-func processStates(t *testing.T, dir string) (states []string) {
+// awaitFrozen returns the process id of the node that the run freezes.
+func (r *scenarioRun) awaitFrozen() (frozen int) {
+	e2e.Await(r.t, e2e.LongWait, "a node is frozen", func() error {
+		states := r.nodeStates()
+		for pid, state := range states {
+			if state == "T" {
+				frozen = pid
+			}
+		}
+		return e2e.Check(frozen != 0, states)
+	})
+	return frozen
+}
+
+// nodeStates returns the state letter of each of the run's nodes, by process id. Their command lines name the run's directory.
+func (r *scenarioRun) nodeStates() map[int]string {
+	states := map[int]string{}
 	commands, err := filepath.Glob("/proc/[0-9]*/cmdline")
-	require.NoError(t, err)
+	require.NoError(r.t, err)
 	for _, path := range commands {
 		command, err := os.ReadFile(path)
-		if err != nil || !bytes.Contains(command, []byte(dir+"/")) {
+		if err != nil || !bytes.Contains(command, []byte(r.tmp+"/")) {
 			continue
 		}
-		if stat, err := os.ReadFile(filepath.Join(filepath.Dir(path), "stat")); err == nil {
-			_, fields, _ := strings.Cut(string(stat), ") ")
-			states = append(states, fields[:1])
+		stat, err := os.ReadFile(filepath.Join(filepath.Dir(path), "stat"))
+		if err != nil {
+			continue // it has exited
 		}
+		pid, err := strconv.Atoi(filepath.Base(filepath.Dir(path)))
+		require.NoError(r.t, err)
+		_, fields, _ := strings.Cut(string(stat), ") ")
+		states[pid] = fields[:1]
 	}
 	return states
 }

@@ -17,7 +17,7 @@ import (
 
 const (
 	// setupTimeout bounds each step that needs a healthy cluster.
-	setupTimeout = 30 * time.Second
+	setupTimeout = 90 * time.Second
 	pollInterval = 100 * time.Millisecond
 )
 

@@ -45,7 +45,7 @@ const (
 	axisMinMillis = 0.1
 	axisMaxMillis = 20_000
 	// labelledOutage is the share of the time axis, in percent, from which an outage has room for its length.
-	labelledOutage = 4
+	labelledOutage = 2
 	// highlightedMillis is the length from which the table highlights an outage.
 	highlightedMillis = 1000
 )

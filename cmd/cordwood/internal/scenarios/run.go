@@ -29,7 +29,7 @@ const (
 
 // Bounds of Options.
 const (
-	MinRate     = 50 // the lag of a slow follower can only be verified if records are much closer together than its delay
+	MinRate     = 50 // so that several records are due in a hiccup and in each step of a timeline
 	MaxRate     = 10_000
 	MaxByteRate = 8 << 20 // Rate × Size
 	MinDuration = 2 * time.Second

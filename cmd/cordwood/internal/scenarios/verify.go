@@ -88,8 +88,8 @@ func (e *evidence) verifyFault(ctx context.Context, s *Scenario) (nemesis.View, 
 	return e.verifyOthers(ctx, s)
 }
 
-// verifySlow measures how far slow followers are behind the leader. A delayed follower appends a record at least the delay after the
-// leader. A probe can start up to one send interval after the leader's append, so half of the delay is required.
+// verifySlow measures how far slow followers are behind the leader. A probe never underestimates, so one that is shorter than the delay
+// proves that the delay is not in force.
 func (e *evidence) verifySlow(ctx context.Context, s *Scenario) error {
 	ctx, cancel := context.WithTimeout(ctx, verifyTimeout)
 	defer cancel()
@@ -100,29 +100,37 @@ func (e *evidence) verifySlow(ctx context.Context, s *Scenario) error {
 			if err != nil {
 				return fmt.Errorf("measure the lag of node %d: %w", e.roles[r].ID, err)
 			}
-			lags[i] = lag
+			lags[i] = lag.Truncate(time.Millisecond)
 		}
-		slices.Sort(lags)
-		median := lags[lagProbes/2].Round(time.Millisecond)
-		if median < replicationDelay/2 {
-			return fmt.Errorf("node %d should be slow, but is only %s behind the leader", e.roles[r].ID, median)
+		if slices.Min(lags) < replicationDelay {
+			return fmt.Errorf("node %d should be slow, but was only %s behind the leader", e.roles[r].ID, slices.Min(lags))
 		}
-		e.add(r, "was %s behind the leader", median)
+		e.add(r, "was %s to %s behind the leader", slices.Min(lags), slices.Max(lags))
 	}
 	return nil
 }
 
-// probeLag returns how long the follower's log takes to reach the present size of the leader's.
+// probeLag returns the time from just before the leader's next append until the follower's log has it too.
 func probeLag(ctx context.Context, leader, follower *harness.Node, topic string) (time.Duration, error) {
 	began := time.Now()
-	target, err := segmentBytes(leader, topic)
+	before, err := segmentBytes(leader, topic)
 	if err != nil {
 		return 0, err
 	}
+	after, err := awaitSize(ctx, leader, topic, before+1)
+	if err != nil {
+		return 0, err
+	}
+	_, err = awaitSize(ctx, follower, topic, after)
+	return time.Since(began), err
+}
+
+// awaitSize returns the size of a node's log once it is at least atLeast.
+func awaitSize(ctx context.Context, n *harness.Node, topic string, atLeast int64) (int64, error) {
 	for {
-		size, err := segmentBytes(follower, topic)
-		if err != nil || size >= target {
-			return time.Since(began), err
+		size, err := segmentBytes(n, topic)
+		if err != nil || size >= atLeast {
+			return size, err
 		}
 		if err := harness.Sleep(ctx, 2*time.Millisecond); err != nil {
 			return 0, err

@@ -1,11 +1,17 @@
 package scenarios
 
 import (
+	"context"
 	"net"
 	"os"
 	"path/filepath"
+	"strconv"
+	"sync"
 	"testing"
+	"testing/synctest"
+	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
 	"cordwood/integration/harness"
@@ -68,6 +74,37 @@ func TestNodeThatAcceptsConnectionsIsNotVerifiedAsKilled(t *testing.T) {
 	require.EqualError(t, e.verifyKilled(t.Context(), &Scenario{kill: []role{leader}}),
 		"node 1 should be down, but does not refuse connections")
 	require.Empty(t, e.facts)
+}
+
+func TestSlowFollowerIsVerifiedByItsLog(t *testing.T) {
+	for lag, wantErr := range map[time.Duration]bool{0: true, 20 * ms: true, 50 * ms: false} {
+		synctest.Test(t, func(t *testing.T) {
+			s := &Scenario{variants: threeReplicas, slow: []role{firstFollower}}
+			e := evidence{cluster: &cluster{}}
+			ctx, cancel := context.WithCancel(t.Context())
+			var appenders sync.WaitGroup
+			for r, delay := range map[role]time.Duration{leader: 0, firstFollower: lag} {
+				e.roles[r] = &harness.Node{ID: int(r) + 1, Dir: t.TempDir()}
+				dir := filepath.Join(e.roles[r].DataDir(), acksOne.topic()+"-0")
+				require.NoError(t, os.MkdirAll(dir, 0o755))
+				appenders.Go(func() {
+					pause := delay + 5*ms
+					for size := 1; harness.Sleep(ctx, pause) == nil; size++ {
+						assert.NoError(t, os.WriteFile(filepath.Join(dir, strconv.Itoa(size)+".log"), []byte{0}, 0o644))
+						pause = 5 * ms
+					}
+				})
+			}
+			err := e.verifySlow(ctx, s)
+			cancel()
+			appenders.Wait()
+			if wantErr {
+				require.ErrorContains(t, err, "node 2 should be slow")
+			} else {
+				require.NoError(t, err)
+			}
+		})
+	}
 }
 
 func TestOnlySegmentsCountAsStored(t *testing.T) {
