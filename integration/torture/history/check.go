@@ -21,6 +21,7 @@ func (o Options) Check(h *History) Report {
 	c := &checker{h: h, rules: rulesOf(h), found: map[findingKey]*finding{}, acked: make([]int, len(h.Header.Topics))}
 	c.logs = c.readLogs()
 	c.readCompacted()
+	c.readExpired()
 	c.checkValues()
 	c.checkPolls()
 	c.checkSends()
@@ -75,6 +76,7 @@ func (c *checker) addFinding(kind Kind, key int, rule string, show func() Exampl
 
 func (c *checker) report() Report {
 	r := Report{Verdict: VerdictOK, Operations: len(c.h.Ops), Anomalies: []Anomaly{}, Topics: []TopicReport{}}
+	r.CompactedUnread = c.compactedUnread()
 	var all []*finding
 	for _, f := range c.found {
 		f.Examples = append(f.Examples, f.allowed...)

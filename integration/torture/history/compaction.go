@@ -62,6 +62,7 @@ func (c *checker) readCompacted() {
 		}
 		for j := range cp.Batches {
 			b := &cp.Batches[j]
+			l.markOverwritten(b, min(cp.High, cp.End))
 			for n, v := range b.Values {
 				if at := b.offset(n); v > 0 && !b.Aborted && at < min(cp.High, cp.End) {
 					l.compact.newest[RecordKey(v)] = max(l.compact.newest[RecordKey(v)], at)
@@ -69,6 +70,38 @@ func (c *checker) readCompacted() {
 			}
 		}
 	}
+}
+
+// markOverwritten marks the values at whose offsets a batch has other records, below high. Compaction removes records but never puts
+// others in their place, so these values were lost.
+func (l *keyLog) markOverwritten(b *Batch, high int64) {
+	stored := b.Values
+	if b.Control {
+		stored = []int64{0}
+	}
+	for i, value := range stored {
+		slotID, known := l.bySlot[b.offset(i)]
+		if !known || b.offset(i) >= high {
+			continue
+		}
+		for p := l.slots[slotID].pair; p != none; p = l.pairs[p].next {
+			if v := &l.values[l.pairs[p].value]; v.v != value {
+				v.overwritten = true
+			}
+		}
+	}
+}
+
+// compactedUnread returns Report.CompactedUnread.
+func (c *checker) compactedUnread() (n int) {
+	for _, l := range c.logs {
+		for i := range l.values {
+			if v := &l.values[i]; v.acked && !v.read && l.replaced(v) {
+				n++
+			}
+		}
+	}
+	return n
 }
 
 // replacedAt reports whether compaction may have removed a value at an offset.
@@ -82,7 +115,7 @@ func (l *keyLog) replacedAt(value, offset int64) bool {
 
 // replaced is replacedAt the offset that is known of a value. Without one it may be anywhere.
 func (l *keyLog) replaced(v *value) bool {
-	if l.compact == nil {
+	if l.compact == nil || v.overwritten {
 		return false
 	}
 	at := v.ackedOffset

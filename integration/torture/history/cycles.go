@@ -221,7 +221,8 @@ func (c *checker) findCycle(g *graph, s search, cycle []int32) {
 		parts = append(parts, text)
 	}
 	c.addFinding(s.kind, int(key), s.rule, func() Example {
-		return Example{Ops: ops, Values: values, Text: strings.Join(parts, "; ")}
+		l := c.logs[key]
+		return Example{Ops: ops, Offsets: l.ends(&l.values[l.byValue[values[0]]]), Values: values, Text: strings.Join(parts, "; ")}
 	})
 }
 

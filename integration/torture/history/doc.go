@@ -5,11 +5,11 @@
 //
 // Check first rebuilds the log of each key from all sends and polls (log.go). Then it looks for anomalies in values (values.go), in the
 // order of polls and sends (order.go, sends.go), in high watermarks (watermarks.go), in the replicas (replicas.go, durability.go)
-// and in cycles between operations (graph.go, cycles.go). rules.go decides whether the topic's settings allow a finding, and
-// verdict.go sums up each topic.
+// and in cycles between operations (graph.go, cycles.go). compaction.go and expiry.go say what the cluster may have removed on
+// purpose. rules.go decides whether the topic's settings allow a finding, and verdict.go sums up each topic.
 //
 // Generate and Plant make healthy histories and break them in one place, to test the checker.
 //
 // This package must not contact a cluster or depend on the clock or on map order. The same history must get
-// the same verdict again. A new kind of anomaly needs a planter in Plant and an entry in Kinds.
+// the same verdict again. A new kind of anomaly needs a planter in Plant, an entry in Kinds and a Meaning.
 package history

@@ -108,7 +108,10 @@ func (c *checker) isStored(k int, v *value, r *replica, all []*replica) bool {
 	if v.polled {
 		at = c.logs[k].offset(v.last) // clients saw it there
 	}
-	if at >= 0 && (at < r.Start || r.valueAt(at) == v.v) {
+	if at >= 0 && at < r.Start {
+		return c.mayStartAfter(k, at)
+	}
+	if at >= 0 && r.valueAt(at) == v.v {
 		return true
 	}
 	if r.has(v.v) {

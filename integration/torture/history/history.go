@@ -3,7 +3,7 @@ package history
 import "time"
 
 // Version is the version of the format. Read rejects newer ones, because what they add could change a verdict.
-const Version = 3
+const Version = 4
 
 // Header is the first line of a history and describes the run.
 type Header struct {
@@ -40,6 +40,9 @@ type Topic struct {
 
 	// Compact means that the topic keeps only the newest value of each record key: see RecordKey and Tombstone.
 	Compact bool `json:"compact,omitempty"`
+
+	// Retains is how many of the newest offsets of each partition retention keeps at least; older ones may expire. 0: none expires.
+	Retains int64 `json:"retains,omitempty"`
 }
 
 // Key is one partition.
@@ -217,4 +220,6 @@ type History struct {
 	Copies     []Copy
 	Positions  []Position
 	Unsettled  string // why the cluster did not recover after the last fault; empty if it did
+
+	Coverage *Coverage // nil: not recorded, as in formats before 4
 }

@@ -33,7 +33,8 @@ type line struct {
 // trailer is the last line. Readers that predate Unsettled ignore it.
 type trailer struct {
 	counts
-	Unsettled string `json:"unsettled,omitempty"`
+	Unsettled string    `json:"unsettled,omitempty"`
+	Coverage  *Coverage `json:"coverage,omitempty"`
 }
 
 // counts is the number of lines of each kind, by which Read notices missing lines.

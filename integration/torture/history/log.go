@@ -15,7 +15,8 @@ type keyLog struct {
 	pairs   []pair
 	order   []int32 // index to its position in slots
 
-	compact *compaction // nil: the topic keeps everything
+	compact *compaction // nil: the topic is not compacted
+	expiry  *expiry     // nil: its records do not expire
 }
 
 // none stands for no index, no operation and no pair.
@@ -36,6 +37,7 @@ type value struct {
 	committed   bool // it must be in the log
 	torn        bool // acknowledged, but a delayed EndTxn request may have aborted it; acked is false
 	ackOnly     bool // never polled; its offset is known only from the acknowledgement
+	overwritten bool // a replica of a compacted topic has another record at its offset
 }
 
 // slot is one offset.

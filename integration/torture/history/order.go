@@ -114,6 +114,10 @@ func (c *checker) checkStep(k int, from, to step) {
 	if to.index > from.index && l.allReplaced(lo+1, hi) {
 		return
 	}
+	// A consumer whose position has expired continues at the log start. That may be behind it, if another replica has kept more.
+	if l.expiredAt(l.offset(max(from.index, to.index-1)), c.h.Ops[to.op].End) {
+		return
+	}
 	var rule string
 	switch {
 	case to.index > from.index:
@@ -139,7 +143,7 @@ func (c *checker) checkStep(k int, from, to step) {
 	})
 }
 
-// skipped returns the rule that allows a poll to skip all indexes in [lo, hi), or "". Each of them must be known only from an
+// skipped returns the rule that allows a poll to skip all indexes in [lo, hi), or "". Each of them must be compacted, be known only from an
 // acknowledgement and allowed to be lost, or be reported as lost by the cluster. A poll from before the loss may have passed a marker
 // whose offset was reused afterwards.
 func (c *checker) skipped(k int, lo, hi int32, polled time.Duration) string {
@@ -150,6 +154,9 @@ func (c *checker) skipped(k int, lo, hi int32, polled time.Duration) string {
 			v := &l.values[l.pairs[p].value]
 			if v.writer == none {
 				return ""
+			}
+			if l.replacedAt(v.v, s.offset) {
+				continue
 			}
 			op := &c.h.Ops[v.writer]
 			rule = c.rules.reportedLoss(k, min(op.Start, polled), s.offset)

@@ -33,7 +33,7 @@ func Read(in io.Reader) (*History, error) {
 			return nil, r.wrapErr(fmt.Errorf("want one known kind of entry, got %d", l.kinds()))
 		}
 		if l.End != nil {
-			r.h.Unsettled = l.End.Unsettled
+			r.h.Unsettled, r.h.Coverage = l.End.Unsettled, l.End.Coverage
 			return r.end(l.End.counts)
 		}
 		if err := r.add(&l); err != nil {

@@ -29,6 +29,9 @@ type Report struct {
 	Acknowledged int           `json:"acknowledged"` // records
 	Anomalies    []Anomaly     `json:"anomalies"`    // by kind in the order of Kinds, then by key
 	Topics       []TopicReport `json:"topics"`
+
+	// CompactedUnread counts the acknowledged records that no client read and that compaction was allowed to remove.
+	CompactedUnread int `json:"compactedUnread,omitempty"`
 }
 
 // Anomaly holds all findings of one kind in one key. A cycle counts for the key of the first value that connects two operations.

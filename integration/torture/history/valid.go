@@ -61,6 +61,8 @@ func (t *Topic) valid() error {
 	switch {
 	case t.Replicas < 1 || t.MinISR < 1:
 		return fmt.Errorf("invalid replicas %d or min.insync.replicas %d", t.Replicas, t.MinISR)
+	case t.Retains < 0 || t.Retains > limit:
+		return fmt.Errorf("invalid number of retained offsets %d", t.Retains)
 	case t.Rule != "isr" && t.Rule != "quorum":
 		return fmt.Errorf("unknown commit rule %q", t.Rule)
 	case t.Durability != "memory" && t.Durability != "disk":

@@ -16,6 +16,8 @@ type Writer struct {
 	out    *bufio.Writer
 	counts counts
 	err    error
+
+	coverage *Coverage // for the last line
 }
 
 // NewWriter writes the header, with the current Version. It buffers all output until Flush or Close.
@@ -45,6 +47,13 @@ func (w *Writer) Copy(c Copy) error { return w.put(line{Copy: &c}, &w.counts.Cop
 // Position writes an OffsetCommit or an OffsetFetch.
 func (w *Writer) Position(p Position) error { return w.put(line{Position: &p}, &w.counts.Positions) }
 
+// SetCoverage records History.Coverage, which Close writes.
+func (w *Writer) SetCoverage(c *Coverage) {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.coverage = c
+}
+
 // Flush writes all buffered data to the underlying writer.
 func (w *Writer) Flush() error {
 	w.mu.Lock()
@@ -61,7 +70,7 @@ func (w *Writer) Close() error { return w.CloseWith("") }
 // CloseWith is like Close, and also records History.Unsettled.
 func (w *Writer) CloseWith(unsettled string) error {
 	w.mu.Lock()
-	end := trailer{w.counts, unsettled}
+	end := trailer{w.counts, unsettled, w.coverage}
 	w.mu.Unlock()
 	if err := w.put(line{End: &end}, nil); err != nil {
 		return err
@@ -108,6 +117,7 @@ func Write(out io.Writer, h *History) error {
 	if err != nil {
 		return err
 	}
+	w.SetCoverage(h.Coverage)
 	return w.CloseWith(h.Unsettled)
 }
 
