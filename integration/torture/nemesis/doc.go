@@ -1,9 +1,10 @@
 // Package nemesis breaks clusters on purpose and repairs them again. A seed decides which faults are injected, and on which
 // nodes.
 //
-// It owns the kinds of faults (kinds.go), the schedule by which they follow each other (schedule.go), and the rule that no fault
-// may destroy more replicas than the cluster is guaranteed to tolerate (site.go). Faults that leave a node partly working (partial.go)
-// can also be injected on a chosen node, which `make partial-faults` does.
+// It owns the kinds of faults (kinds.go), the schedule by which they follow each other (schedule.go, rounds.go), the account of
+// those that took effect (coverage.go), and the rule that no fault may destroy more replicas than the cluster is guaranteed to tolerate
+// (site.go). Faults that leave a node partly working (partial.go) can also be injected on a chosen node, which
+// `make partial-faults` does.
 //
 // Schedule.Run draws one or two faults of different classes, and calls Nemesis.Start for each. The fault reserves its nodes in the Site,
 // so that no two faults hit the same process, registers an undo step before each action, and then acts through the interface Cluster.

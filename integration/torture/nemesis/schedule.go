@@ -30,18 +30,16 @@ type ScheduleOptions struct {
 	Started, Ended func(history.Fault)
 }
 
-// Schedule draws faults by a seed: in a quarter of the periods none, else one or two of different classes. All classes are drawn
-// equally often, and so are the faults of a class.
+// Schedule injects faults in an order that a seed decides: every fault once before any of them repeats, and at most two at a time, of
+// different classes.
 type Schedule struct {
 	site *Site
 	opt  ScheduleOptions
-	rng  *rand.Rand
 
-	byClass map[string][]Nemesis
-	left    map[string]error // faults that were requested by class and are impossible here
-	none    *deck[bool]
-	classes *deck[string]
-	faults  map[string]*deck[Nemesis]
+	faults []Nemesis        // those that are possible, class by class
+	left   map[string]error // faults that were requested by class and are impossible here
+	rounds *rounds
+	tally  tally
 }
 
 // NewSchedule makes a schedule. If a fault was requested by its own name and is impossible, it returns an error that wraps
@@ -58,8 +56,7 @@ func NewSchedule(site *Site, choices []Choice, opt ScheduleOptions) (*Schedule, 
 			*d.d = d.v
 		}
 	}
-	s := &Schedule{site: site, opt: opt, rng: rand.New(rand.NewPCG(opt.Seed, 0)),
-		byClass: map[string][]Nemesis{}, left: map[string]error{}, faults: map[string]*deck[Nemesis]{}}
+	s := &Schedule{site: site, opt: opt, left: map[string]error{}, tally: tally{ran: map[string]int{}, reasons: map[string]string{}}}
 	for _, c := range choices {
 		n, err := site.Nemesis(c.Name)
 		if err != nil {
@@ -72,26 +69,21 @@ func NewSchedule(site *Site, choices []Choice, opt ScheduleOptions) (*Schedule, 
 			s.left[c.Name] = err
 			continue
 		}
-		s.byClass[n.Class()] = append(s.byClass[n.Class()], n)
+		s.faults = append(s.faults, n)
 	}
-	s.none = newDeck(s.rng, []bool{true, false, false, false})
-	var classes []string
-	for _, class := range Classes() {
-		if all := s.byClass[class]; len(all) > 0 {
-			classes = append(classes, class)
-			s.faults[class] = newDeck(s.rng, all)
-		}
-	}
-	s.classes = newDeck(s.rng, classes)
+	sortByClass(s.faults, Classes())
+	s.rounds = newRounds(rand.New(rand.NewPCG(opt.Seed, 0)), s.faults)
 	return s, nil
+}
+
+func sortByClass[T interface{ Class() string }](faults []T, order []string) {
+	slices.SortStableFunc(faults, func(a, b T) int { return slices.Index(order, a.Class()) - slices.Index(order, b.Class()) })
 }
 
 // Names returns the faults that may be drawn, class by class.
 func (s *Schedule) Names() (out []string) {
-	for _, class := range Classes() {
-		for _, n := range s.byClass[class] {
-			out = append(out, n.Name())
-		}
+	for _, n := range s.faults {
+		out = append(out, n.Name())
 	}
 	return out
 }
@@ -101,18 +93,22 @@ func (s *Schedule) Left() map[string]error { return s.left }
 
 // running is an active fault.
 type running struct {
-	n Nemesis
-	f history.Fault
+	attempt
+	f       history.Fault
+	applied time.Time // when its start was complete
 }
 
 // Run injects faults until ctx ends or all periods are over, and heals all of them in any case. A fault that could not be started
 // is reported to Ended, with the reason. A fault that could not be healed ends the run with an error.
 func (s *Schedule) Run(ctx context.Context) (err error) {
-	defer func() { err = errors.Join(err, s.healAll()) }()
+	began := time.Now()
+	defer func() {
+		s.tally.elapsed = time.Since(began)
+		err = errors.Join(err, s.healAll())
+	}()
 	for period := 0; (s.opt.Periods == 0 || period < s.opt.Periods) && ctx.Err() == nil; period++ {
-		active := s.begin(ctx, period)
-		_ = harness.Sleep(ctx, s.opt.Faults)
-		if err := s.end(ctx, active); err != nil {
+		if err := s.runPeriod(ctx, period); err != nil {
+			s.tally.aborted = true
 			return err
 		}
 		_ = harness.Sleep(ctx, s.opt.Quiet)
@@ -120,24 +116,50 @@ func (s *Schedule) Run(ctx context.Context) (err error) {
 	return nil
 }
 
-// begin draws and starts the faults of one period.
+// runPeriod starts the faults of one period, waits, and heals them.
+func (s *Schedule) runPeriod(ctx context.Context, period int) error {
+	began := time.Now()
+	active := s.begin(ctx, period)
+	completed := harness.Sleep(ctx, s.opt.Faults) == nil
+	for _, r := range active {
+		if time.Since(r.applied) >= s.opt.Faults/2 {
+			s.tally.ran[r.Name()]++
+		} else {
+			s.tally.reasons[r.Name()] = reasonCutShort
+			s.rounds.putBack(r.attempt)
+		}
+	}
+	err := s.end(ctx, active)
+	if completed {
+		s.tally.periods++
+		s.tally.overhead += time.Since(began) - s.opt.Faults
+	}
+	return err
+}
+
+// begin starts the faults of one period. Every fault gets a random source of its own, seeded by the number of the fault: how much one
+// draws depends on the cluster, and must not change the others.
 func (s *Schedule) begin(ctx context.Context, period int) (active []running) {
-	if s.none.draw(nil) || len(s.classes.all) == 0 {
-		return nil
-	}
-	count := min(1+s.rng.IntN(2), len(s.classes.all))
-	var drawn []string
-	for range count {
-		class := s.classes.draw(func(c string) bool { return !slices.Contains(drawn, c) })
-		drawn = append(drawn, class)
-	}
-	slices.SortStableFunc(drawn, func(a, b string) int { return slices.Index(beginOrder, a) - slices.Index(beginOrder, b) })
-	if s.destroys(drawn) {
+	attempts := s.rounds.next()
+	sortByClass(attempts, beginOrder)
+	if slices.ContainsFunc(attempts, func(a attempt) bool { return a.kind().Destroys }) {
 		_ = s.settle(ctx) // if this fails, the faults can only hit nodes that were hit before
 	}
-	for i, class := range drawn {
-		if len(active) > 0 && kindOf(active[0].n.Name()).Alone || !s.startOne(ctx, class, 2*period+i, &active) {
-			s.classes.back(class) // draw it first in the next period
+	for i, a := range attempts {
+		if ctx.Err() != nil {
+			s.rounds.putBack(a)
+			continue
+		}
+		r, err := s.start(ctx, a, rand.New(rand.NewPCG(s.opt.Seed, uint64(1+2*period+i))))
+		switch {
+		case err == nil:
+			active = append(active, r)
+		case ctx.Err() != nil:
+			s.tally.reasons[a.Name()] = reasonCutShort
+			s.rounds.putBack(a)
+		default:
+			s.tally.reasons[a.Name()] = "did not start: " + strings.TrimPrefix(err.Error(), ErrCannot.Error()+": ")
+			s.rounds.retry(a)
 		}
 	}
 	return active
@@ -147,37 +169,6 @@ func (s *Schedule) begin(ctx context.Context, period int) (active []running) {
 // those that may make it unavailable.
 var beginOrder = []string{"membership", "disk", "clock", "process", "network"}
 
-// startOne starts one fault of a class. If a fault finds nothing to do, it tries the others, each once. Every fault gets a random source
-// of its own, seeded by the number of the fault: how much one draws depends on the cluster, and must not change the others.
-func (s *Schedule) startOne(ctx context.Context, class string, number int, active *[]running) bool {
-	var tried []string
-	for range s.byClass[class] {
-		n := s.faults[class].draw(func(n Nemesis) bool { return !slices.Contains(tried, n.Name()) })
-		tried = append(tried, n.Name())
-		if ctx.Err() != nil {
-			return false
-		}
-		if len(*active) > 0 && kindOf(n.Name()).Alone {
-			continue
-		}
-		if r, ok := s.start(ctx, n, rand.New(rand.NewPCG(s.opt.Seed, uint64(1+number)))); ok {
-			*active = append(*active, r)
-			return true
-		}
-	}
-	return false
-}
-
-// destroys reports whether a fault of these classes may destroy replicas.
-func (s *Schedule) destroys(classes []string) bool {
-	for _, class := range classes {
-		if slices.ContainsFunc(s.byClass[class], func(n Nemesis) bool { return kindOf(n.Name()).Destroys }) {
-			return true
-		}
-	}
-	return false
-}
-
 func (s *Schedule) settle(ctx context.Context) error {
 	ctx, cancel := context.WithTimeout(ctx, s.opt.Settle)
 	defer cancel()
@@ -185,20 +176,21 @@ func (s *Schedule) settle(ctx context.Context) error {
 }
 
 // start starts one fault. If that fails, or the run ends meanwhile, it heals the fault at once.
-func (s *Schedule) start(ctx context.Context, n Nemesis, rng *rand.Rand) (running, bool) {
+func (s *Schedule) start(ctx context.Context, a attempt, rng *rand.Rand) (running, error) {
 	bounded, cancel := context.WithTimeout(ctx, s.opt.Start)
 	defer cancel()
-	r := running{n: n, f: history.Fault{Name: n.Name(), Start: time.Since(s.opt.Began)}}
-	nodes, what, err := n.Start(bounded, rng)
+	r := running{attempt: a, f: history.Fault{Name: a.Name(), Start: time.Since(s.opt.Began)}}
+	nodes, what, err := a.Start(bounded, rng)
 	r.f.Nodes, r.f.What = nodes, what
 	if err == nil {
+		r.applied = time.Now()
 		if s.opt.Started != nil {
 			s.opt.Started(r.f)
 		}
-		return r, true
+		return r, nil
 	}
-	if errors.Is(err, ErrCannot) && len(nodes) == 0 && s.heal(ctx, n) == nil {
-		return r, false // nothing was done, so there is nothing to report
+	if errors.Is(err, ErrCannot) && len(nodes) == 0 && s.heal(ctx, a) == nil {
+		return r, err // nothing was done, so there is nothing to report
 	}
 	switch {
 	case ctx.Err() != nil:
@@ -209,7 +201,7 @@ func (s *Schedule) start(ctx context.Context, n Nemesis, rng *rand.Rand) (runnin
 		r.f.Failed = fmt.Sprintf("start: %v", err)
 	}
 	_ = s.end(ctx, []running{r}) // Run heals it again at the end and returns the error
-	return r, false
+	return r, err
 }
 
 // appendText appends to a description.
@@ -222,7 +214,7 @@ func (s *Schedule) end(ctx context.Context, active []running) error {
 	var all sync.WaitGroup
 	for i := range active {
 		all.Go(func() {
-			errs[i] = s.heal(ctx, active[i].n)
+			errs[i] = s.heal(ctx, active[i].Nemesis)
 			active[i].f.End = time.Since(s.opt.Began)
 		})
 	}
@@ -251,36 +243,8 @@ func (s *Schedule) heal(ctx context.Context, n Nemesis) error {
 // healAll heals what is left of any fault.
 func (s *Schedule) healAll() error {
 	var errs []error
-	for _, class := range Classes() {
-		for _, n := range s.byClass[class] {
-			errs = append(errs, s.heal(context.Background(), n))
-		}
+	for _, n := range s.faults {
+		errs = append(errs, s.heal(context.Background(), n))
 	}
 	return errors.Join(errs...)
 }
-
-// deck deals its items in random order, and shuffles them again when all were dealt.
-type deck[T comparable] struct {
-	rng  *rand.Rand
-	all  []T
-	left []T
-}
-
-func newDeck[T comparable](rng *rand.Rand, all []T) *deck[T] { return &deck[T]{rng: rng, all: all} }
-
-// draw deals the next item for which ok is true; a nil ok accepts all. There must be such an item.
-func (d *deck[T]) draw(ok func(T) bool) T {
-	for {
-		if i := slices.IndexFunc(d.left, func(x T) bool { return ok == nil || ok(x) }); i >= 0 {
-			x := d.left[i]
-			d.left = slices.Delete(d.left, i, i+1)
-			return x
-		}
-		for _, i := range d.rng.Perm(len(d.all)) {
-			d.left = append(d.left, d.all[i])
-		}
-	}
-}
-
-// back puts an item on top of the deck.
-func (d *deck[T]) back(x T) { d.left = slices.Insert(d.left, 0, x) }

@@ -114,7 +114,7 @@ func TestPeriodHasAtMostTwoFaultsOfDifferentClasses(t *testing.T) {
 		require.NoError(t, s.Run(t.Context()))
 		require.Empty(t, under)
 		require.Equal(t, 2, most)
-		require.Len(t, starts, periods*3/4, "a quarter of the periods has no fault")
+		require.InDelta(t, periods*3/4, len(starts), periods/10, "after the first round, a quarter of the periods has no fault")
 		require.Greater(t, faults, len(starts))
 	})
 }
@@ -163,10 +163,10 @@ func TestFaultThatFailsToStartIsHealedAndReported(t *testing.T) {
 		f := newFake(t, 5, 3, 3)
 		f.failAt = func(_ int, what string) bool { return what == "cut" }
 		var told []history.Fault
-		s := schedule(t, f, "halves", ScheduleOptions{Periods: 4, Ended: func(f history.Fault) { told = append(told, f) },
+		s := schedule(t, f, "halves", ScheduleOptions{Periods: maxAttempts, Ended: func(f history.Fault) { told = append(told, f) },
 			Started: func(history.Fault) { require.Fail(t, "the fault did not start") }})
 		require.NoError(t, s.Run(t.Context()))
-		require.Len(t, told, 3)
+		require.Len(t, told, maxAttempts)
 		require.Contains(t, told[0].Failed, errPlanned.Error())
 		require.NoError(t, f.broken())
 	})
