@@ -367,6 +367,10 @@ torture-zombie: build ## cut off a leader: consumers must keep their position
 torture-allowed: build ## lose records written with acks=1: allowed; with acks=all: a failure
 	$(TAGGED) ./integration/torture $(E2E) -run TestAcksOneMayLose
 
+.PHONY: torture-coverage
+torture-coverage: build ## a default run must expire and compact segments, and the duration that it advises must cover every fault (10 min)
+	$(TAGGED) ./integration/torture $(E2E) -run TestDefaultRunSaysWhatItTested
+
 .PHONY: torture-mutants
 torture-mutants: ## plant faults in the broker; torture must find each one (MUTANTS=a,b)
 	$(TAGGED) ./integration/torture $(E2E) -run TestEveryPlantedFault -planted "$(MUTANTS)"

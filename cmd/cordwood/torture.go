@@ -60,7 +60,8 @@ func newTortureCommand(a *app) *cobra.Command {
 			"early, and whether the settings of the topic allow that.\n\n" +
 			"With --transactions, some sends, polls and offset commits are transactional. If the cluster supports consumer\n" +
 			"groups, every third franz-go client joins one; all other clients read fixed partitions.\n\n" +
-			"--faults takes names and classes, separated by commas; --faults help lists them.\n\n" +
+			"--faults takes names and classes, separated by commas; --faults help lists them. Each kind runs once before any\n" +
+			"repeats. The verdict says how many kinds ran; the report names the others and a --duration that has time for them.\n\n" +
 			"For each fault and commit rule, the report shows the longest time without an acknowledgement and what health said\n" +
 			"meanwhile. These figures do not change the exit code.\n\n" +
 			"Exit codes: 0 no violation; 20 records were lost, wrong or read too early; 21 records were only duplicated or\n" +

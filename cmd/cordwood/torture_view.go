@@ -40,6 +40,10 @@ type tortureView struct {
 	FollowerRecords *int64 `json:"followerRecords,omitempty"` // records that followers served to consumers
 
 	Availability []tortureAvailability `json:"availability"` // by fault and commit rule
+
+	Coverage     *recorded.Coverage    `json:"faultCoverage,omitempty"` // absent: the history does not record it
+	Segments     torture.Segments      `json:"segments"`
+	Explanations []torture.Explanation `json:"explanations"` // of the anomalies, by kind
 }
 
 // tortureOutage is a time without any acknowledgement for a topic.
@@ -58,6 +62,7 @@ func newTortureView(r *torture.Result) *tortureView {
 		Skipped: r.Skipped,
 		Losses:  len(h.Losses), Unavailable: []tortureOutage{}, Events: r.Events, Transactions: r.Transactions,
 		FollowerRecords: r.FollowerRecords, Availability: viewAvailability(r.Availability),
+		Coverage: h.Coverage, Segments: r.Segments, Explanations: torture.Explain(r),
 	}
 	for i := range h.Ops {
 		if h.Ops[i].F == recorded.Subscribe && h.Ops[i].Type == recorded.OK {
@@ -98,8 +103,9 @@ func (v *tortureView) table(w io.Writer, wide bool) {
 	}
 	fmt.Fprintln(w)
 	v.availability(w)
-	v.faults(w)
 	v.anomalies(w, wide)
+	v.faults(w)
+	v.segments(w)
 	if len(v.Clients) > 1 {
 		fmt.Fprintf(w, "operations by client library: %s\n", counted(v.Clients))
 	}
@@ -121,13 +127,51 @@ func (v *tortureView) table(w io.Writer, wide bool) {
 	}
 	fmt.Fprintf(w, "%d operations in %.0f s (%.0f per minute), %d records acknowledged\n",
 		v.Operations, v.Seconds, v.PerMinute, v.Acknowledged)
-	fmt.Fprintf(w, "repeat: %s\nverdict: %s\n", v.Repeat, v.Verdict)
+	verdict := string(v.Verdict)
+	if summary := torture.DescribeCoverage(v.Coverage).Summary; summary != "" {
+		verdict += " (" + summary + ")"
+	}
+	fmt.Fprintf(w, "repeat: %s\nverdict: %s\n", v.Repeat, verdict)
+}
+
+// segments prints what the replicas on disk show.
+func (v *tortureView) segments(w io.Writer) {
+	s := v.Segments
+	fmt.Fprintf(w, "segments rolled: %s\nsegments expired: %s\nsegments compacted: %s\n", s.Rolled, s.Expired, s.Compacted)
+	if v.CompactedUnread > 0 {
+		fmt.Fprintf(w, "not verified: %s that compaction could remove before any client read them\n",
+			count(v.CompactedUnread, "acknowledged record"))
+	}
+}
+
+// coverage prints which faults ran, which did not, and how to run those too.
+func (v *tortureView) coverage(w io.Writer) {
+	switch {
+	case v.Coverage == nil && len(v.Faults) > 0:
+		fmt.Fprintf(w, "faults: %s\nfault coverage: unknown (the history does not record which faults took effect)\n", counted(v.Faults))
+	case v.Coverage != nil && len(v.Coverage.Ran) > 0:
+		fmt.Fprintf(w, "faults: %s\n", counted(v.Coverage.Ran))
+	case len(v.Faults) > 0:
+		fmt.Fprintln(w, "no fault took effect")
+	default:
+		fmt.Fprintln(w, "no faults were injected")
+	}
+	text := torture.DescribeCoverage(v.Coverage)
+	for _, line := range text.NotRun {
+		fmt.Fprintf(w, "not run: %s\n", line)
+	}
+	if text.Advice != "" {
+		fmt.Fprintf(w, "to cover them: %s\n", text.Advice)
+	}
 }
 
 // events prints which log events occurred, and which did not and are therefore untested.
 func (v *tortureView) events(w io.Writer) {
 	var had, missed []string
 	for _, e := range torture.Events {
+		if e == torture.Rolled || e == torture.Compacted {
+			continue // segments reports these from the tested replicas; the nodes' logs include internal topics
+		}
 		if n := v.Events[e]; n > 0 {
 			had = append(had, fmt.Sprintf("%s %d", e, n))
 		} else {
@@ -137,21 +181,14 @@ func (v *tortureView) events(w io.Writer) {
 	if len(had) > 0 {
 		fmt.Fprintf(w, "on the nodes: %s\n", strings.Join(had, ", "))
 	}
-	if len(had) > 0 && len(missed) > 0 {
+	if len(v.Events) > 0 && len(missed) > 0 {
 		fmt.Fprintf(w, "never happened: %s\n", strings.Join(missed, ", "))
 	}
 }
 
 // faults prints the injected faults and whether the cluster recovered.
 func (v *tortureView) faults(w io.Writer) {
-	if len(v.Faults) == 0 {
-		fmt.Fprintln(w, "no faults were injected")
-	} else {
-		fmt.Fprintf(w, "faults: %s\n", counted(v.Faults))
-	}
-	for _, s := range v.Skipped {
-		fmt.Fprintf(w, "skipped: %s\n", s)
-	}
+	v.coverage(w)
 	for _, f := range v.Failed {
 		fmt.Fprintf(w, "failed: %s\n", f)
 	}
@@ -166,16 +203,23 @@ func (v *tortureView) faults(w io.Writer) {
 	}
 }
 
-// anomalies prints a few examples of each anomaly; allowed ones only if wide.
+// anomalies explains each kind of anomaly. Violations get a few examples; allowed anomalies get one, unless wide.
 func (v *tortureView) anomalies(w io.Writer, wide bool) {
-	for _, x := range v.Anomalies {
-		if x.Allowed == x.Count && !wide {
-			continue
+	for _, x := range v.Explanations {
+		fmt.Fprintf(w, "%s: %d found, %d allowed by the topics' settings. %s\n", x.Kind, x.Count, x.Allowed, x.Meaning)
+		shown := tortureShown
+		if x.Violations() == 0 && !wide {
+			shown = 1
 		}
-		fmt.Fprintf(w, "%s: %d found, %d allowed by the topic's settings:\n", x.Kind, x.Count, x.Allowed)
-		for _, e := range x.Examples[:min(len(x.Examples), tortureShown)] {
-			fmt.Fprintf(w, "  %s\n", e.Text)
+		for _, e := range x.Examples[:min(len(x.Examples), shown)] {
+			fmt.Fprintf(w, "  %s\n", e)
+			if e.Allowed != "" {
+				fmt.Fprintf(w, "    allowed: %s\n", e.Allowed)
+			}
 		}
+	}
+	if len(v.Explanations) > 0 {
+		fmt.Fprintln(w)
 	}
 }
 

@@ -37,14 +37,16 @@ torture --duration 75s --faults all "$@" -o json >"$tmp/report"
 python3 - "$tmp/report" <<'P'
 import json, sys
 r = json.load(open(sys.argv[1]))
-print("verdict %s, %d operations, faults %s" % (r["verdict"], r["operations"], json.dumps(r["faultClasses"])))
+coverage, segments = r["faultCoverage"], r["segments"]
+print("verdict %s, %d operations, faults %s" % (r["verdict"], r["operations"], json.dumps(coverage["ran"])))
+print("segments:", ", ".join("%s %s" % (what, evidence["happened"]) for what, evidence in segments.items()))
 for f in r["faultsFailed"]: print("failed:", f)
-missing = [c for c in ("process", "network", "disk", "membership") if not r["faultClasses"].get(c)]
 assert r["verdict"] == "ok", "verdict " + r["verdict"]
 assert not r["faultsFailed"], "faults failed"
-# Seven periods are enough for faults of all classes. But a period takes longer if a fault waits for the cluster.
-assert not missing or r["seconds"] < 110, "no faults of the classes " + ", ".join(missing)
-assert len(missing) < 3, "only faults of one class"
+assert len(coverage["ran"]) + len(coverage["notRun"]) == coverage["requested"], "a requested fault is not accounted for"
+# A run begins with one fault of each class. How far it gets depends on how long the faults wait for the cluster.
+assert len(r["faultClasses"]) >= 2, "only faults of one class"
+assert all(evidence["happened"] != "unknown" for evidence in segments.values()), "the replicas were not read"
 P
 nothing_left || { echo "the run left this behind: $(left)"; exit 1; }
 say "a complete run leaves nothing behind"

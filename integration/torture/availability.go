@@ -149,7 +149,7 @@ func waitsByRule(h *history.History) map[string][][]span {
 	}
 	byRule := map[string][][]span{}
 	for key, k := range h.Header.Keys {
-		if t := h.Header.Topics[k.Topic]; t.Acks == "all" || t.MinAcks == "all" {
+		if t := h.Header.Topics[k.Topic]; waitsForCommit(t) {
 			byRule[t.Rule] = append(byRule[t.Rule], waitsOf(writes[key]))
 		}
 	}

@@ -14,7 +14,7 @@ import (
 // the first would be too small to read.
 const (
 	wide, narrow          = 960.0, 370.0
-	chartHeight           = 240.0
+	chartHeight           = 190.0
 	chartLeft, chartRight = 96.0, 20.0
 	chartTop, chartBottom = 14.0, 28.0
 	barHeight, barGap     = 16.0, 4.0
@@ -90,6 +90,9 @@ func roundScale(maxValue float64) (steps int, size float64) {
 func (c *chart) line(class string, steps []Step, value func(Step) float64) {
 	var points []string
 	flush := func() {
+		if len(points) == 1 {
+			points = append(points, points[0]) // a dot; the second after a stall often has no neighbours
+		}
 		if len(points) > 0 {
 			fmt.Fprintf(&c.b, `<polyline class="%s" points="%s"/>`, class, strings.Join(points, " "))
 		}
@@ -120,28 +123,36 @@ func (c *chart) svg(label string) template.HTML {
 		c.width, c.height, template.HTMLEscapeString(label), c.b.String()))
 }
 
+// series is the data of a chart.
+type series struct {
+	subject string // which sends it shows
+	steps   []Step
+	scale   []Step // the vertical axis fits these, so that charts with the same scale can be compared
+	faults  []history.Fault
+}
+
 // throughputChart draws acknowledged records per second.
-func throughputChart(t Timeline, faults []history.Fault, width float64) template.HTML {
-	c := &chart{length: time.Duration(len(t.Steps)) * timelineStep, maxValue: 1, width: width, height: chartHeight}
-	for _, s := range t.Steps {
+func throughputChart(t series, width float64) template.HTML {
+	c := &chart{length: time.Duration(len(t.steps)) * timelineStep, maxValue: 1, width: width, height: chartHeight}
+	for _, s := range t.scale {
 		c.maxValue = max(c.maxValue, float64(s.Acknowledged), float64(s.Failed))
 	}
 	steps, size := roundScale(c.maxValue)
 	c.maxValue = float64(steps) * size
-	c.shade(faults)
+	c.shade(t.faults)
 	c.grid(steps, func(v float64) string { return fmt.Sprintf("%.0f/s", v) })
-	c.line("acked", t.Steps, func(s Step) float64 { return float64(s.Acknowledged) })
-	c.line("failed", t.Steps, func(s Step) float64 { return float64(s.Failed) })
-	return c.svg("acknowledged records and failed operations per second")
+	c.line("acked", t.steps, func(s Step) float64 { return float64(s.Acknowledged) })
+	c.line("failed", t.steps, func(s Step) float64 { return float64(s.Failed) })
+	return c.svg(t.subject + ": acknowledged records and failed operations per second")
 }
 
 // latencyChart draws produce latency on a logarithmic scale: each grid line is ten times the one below. The lowest one is
 // the last that is below all values.
-func latencyChart(t Timeline, faults []history.Fault, width float64) template.HTML {
+func latencyChart(t series, width float64) template.HTML {
 	const minDecades = 3.0 // decades
-	c := &chart{length: time.Duration(len(t.Steps)) * timelineStep, maxValue: minDecades, width: width, height: chartHeight}
+	c := &chart{length: time.Duration(len(t.steps)) * timelineStep, maxValue: minDecades, width: width, height: chartHeight}
 	lowest := time.Second
-	for _, s := range t.Steps {
+	for _, s := range t.scale {
 		for s.P50 > 0 && s.P50 < lowest && lowest > time.Microsecond {
 			lowest /= 10
 		}
@@ -152,10 +163,10 @@ func latencyChart(t Timeline, faults []history.Fault, width float64) template.HT
 		}
 		return max(0, math.Log10(float64(d)/float64(lowest)))
 	}
-	for _, s := range t.Steps {
+	for _, s := range t.scale {
 		c.maxValue = max(c.maxValue, math.Ceil(decades(s.P99)))
 	}
-	c.shade(faults)
+	c.shade(t.faults)
 	c.grid(int(c.maxValue), func(v float64) string {
 		d := time.Duration(math.Round(float64(lowest) * math.Pow(10, v)))
 		if d >= time.Minute {
@@ -163,9 +174,9 @@ func latencyChart(t Timeline, faults []history.Fault, width float64) template.HT
 		}
 		return d.String()
 	})
-	c.line("p50", t.Steps, func(s Step) float64 { return decades(s.P50) })
-	c.line("p99", t.Steps, func(s Step) float64 { return decades(s.P99) })
-	return c.svg("p50 and p99 produce latency")
+	c.line("p50", t.steps, func(s Step) float64 { return decades(s.P50) })
+	c.line("p99", t.steps, func(s Step) float64 { return decades(s.P99) })
+	return c.svg(t.subject + ": p50 and p99 produce latency")
 }
 
 // faultChart draws a bar for each fault, in a row for each kind.

@@ -3,7 +3,6 @@ package torture
 import (
 	"context"
 	"fmt"
-	"maps"
 	"slices"
 	"strings"
 	"sync"
@@ -43,14 +42,14 @@ func (r *runner) plan(topics []history.Topic, began time.Time) (*nemesis.Site, *
 	if cluster == nil {
 		return nil, nil, fmt.Errorf("%w: no fault can act on this cluster", nemesis.ErrCannot)
 	}
-	r.unsupported = map[string][]string{}
+	r.unsupported = nil
 	for _, c := range choices {
 		switch err := r.opt.Place.Able(c.Name); {
 		case err == nil:
 		case c.Named:
 			return nil, nil, fmt.Errorf("%s: %w", c.Name, err)
 		default:
-			r.unsupported[reason(err)] = append(r.unsupported[reason(err)], c.Name)
+			r.unsupported = append(r.unsupported, history.NotRun{Name: c.Name, Reason: err.Error()})
 		}
 	}
 	choices = slices.DeleteFunc(choices, func(c nemesis.Choice) bool { return r.opt.Place.Able(c.Name) != nil })
@@ -72,23 +71,23 @@ func (r *runner) plan(topics []history.Topic, began time.Time) (*nemesis.Site, *
 const faultStartTimeout = 20 * time.Second
 
 // skippedFaults lists the requested faults that are impossible here, by the reason.
-func (r *runner) skippedFaults(s *nemesis.Schedule) (out []string) {
-	out = []string{}
+func (r *runner) skippedFaults(s *nemesis.Schedule) []string {
 	if s == nil {
-		return out
+		return []string{}
 	}
-	by := maps.Clone(r.unsupported)
+	var skipped []history.NotRun
+	for _, f := range r.unsupported {
+		skipped = append(skipped, history.NotRun{Name: f.Name, Reason: withoutErrCannot(f.Reason)})
+	}
 	for name, err := range s.Left() {
-		why := strings.TrimPrefix(reason(err), name+" ")
-		by[why] = append(by[why], name)
+		skipped = append(skipped, history.NotRun{Name: name, Reason: strings.TrimPrefix(withoutErrCannot(err.Error()), name+" ")})
 	}
-	for why, names := range by {
-		slices.Sort(names)
-		out = append(out, strings.Join(names, ", ")+": "+why)
-	}
-	slices.Sort(out)
-	return out
+	lines := byReason(skipped)
+	slices.Sort(lines)
+	return lines
 }
 
-// reason returns why a fault is impossible, without the words that every nemesis.ErrCannot begins with.
-func reason(err error) string { return strings.TrimPrefix(err.Error(), nemesis.ErrCannot.Error()+": ") }
+// withoutErrCannot removes the words that every nemesis.ErrCannot begins with.
+func withoutErrCannot(reason string) string {
+	return strings.TrimPrefix(reason, nemesis.ErrCannot.Error()+": ")
+}

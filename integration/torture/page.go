@@ -20,7 +20,9 @@ type page struct {
 	Length                   time.Duration
 	Charts                   []titledChart
 	Waits                    []topicOutages
-	Bad                      []violations
+	Coverage                 CoverageText
+	Bad                      []Explanation // kinds with violations
+	Harmless                 []Explanation // kinds of which every anomaly is allowed
 	Fine                     []allowed
 	Lost                     []string // what the cluster reported
 	Repeat                   string
@@ -42,13 +44,6 @@ type topicOutages struct {
 	During             string // faults in the longest
 }
 
-// violations are all findings of a kind that no setting allows.
-type violations struct {
-	Kind     history.Kind
-	Count    int
-	Examples []history.Example
-}
-
 // allowed are all findings that one rule allows.
 type allowed struct{ Rule, Kinds, Topics string }
 
@@ -56,7 +51,7 @@ type allowed struct{ Rule, Kinds, Topics string }
 func Page(r *Result) []byte {
 	h := r.History
 	p := page{Result: r, Headline: Headline(r), Length: time.Duration(len(r.Timeline.Steps)) * timelineStep, Waits: outagesOf(r),
-		Bad: violationsOf(&r.Report), Fine: allowedBy(&r.Report),
+		Coverage: DescribeCoverage(h.Coverage), Fine: allowedBy(&r.Report),
 		Repeat: "cordwood torture " + strings.Join(h.Header.Flags, " "), Operations: r.Report.Operations, FaultsDone: len(h.Faults)}
 	if p.Length > 0 {
 		p.PerMinute = int(float64(p.Operations) / p.Length.Minutes())
@@ -73,20 +68,63 @@ func Page(r *Result) []byte {
 	for _, l := range h.Losses {
 		p.Lost = append(p.Lost, fmt.Sprintf("%s from offset %d on, reported after %s", keyName(h, l.Key), l.From, tenths(l.At)))
 	}
-	p.add("Acknowledged records per second",
-		"Green: acknowledged records. Red: operations that failed or whose outcome is unknown. Shaded: a fault was active.",
-		func(width float64) template.HTML { return throughputChart(r.Timeline, h.Faults, width) })
-	p.add("Produce latency", "Blue: p50. Orange: p99. Logarithmic scale.",
-		func(width float64) template.HTML { return latencyChart(r.Timeline, h.Faults, width) })
-	if len(h.Faults) > 0 {
-		p.add("Faults", "The numbers are the ids of the nodes that a fault hit.",
-			func(width float64) template.HTML { return faultChart(p.Length, h.Faults, width) })
+	for _, e := range Explain(r) {
+		if e.Violations() > 0 {
+			p.Bad = append(p.Bad, e)
+		} else {
+			p.Harmless = append(p.Harmless, e)
+		}
 	}
+	p.addCharts()
 	var out bytes.Buffer
 	if err := pageTemplate.Execute(&out, p); err != nil {
 		panic(err) // the template and its data are ours
 	}
 	return out.Bytes()
+}
+
+// addCharts draws the whole run, and then each commit rule on scales that the rules share.
+func (p *page) addCharts() {
+	faults := p.History.Faults
+	if len(faults) > 0 {
+		p.add("Faults", "The numbers are the ids of the nodes that a fault hit.",
+			func(width float64) template.HTML { return faultChart(p.Length, faults, width) })
+	}
+	all := series{"all topics", p.Timeline.Steps, p.Timeline.Steps, faults}
+	p.add("All topics: acknowledged records per second",
+		"Green: acknowledged records. Red: operations that failed or whose outcome is unknown. Shaded: a fault was active.",
+		func(width float64) template.HTML { return throughputChart(all, width) })
+
+	rules := p.ruleSeries()
+	for _, s := range rules {
+		p.add(s.subject+": acknowledged records per second",
+			"Only writes that wait for the commit. The same clients write under both rules, so a stall under one also slows the other.",
+			func(width float64) template.HTML { return throughputChart(s, width) })
+	}
+	for _, s := range rules {
+		p.add(s.subject+": produce latency",
+			"Blue: p50. Orange: p99. Logarithmic scale. A send counts in the second of its acknowledgement; a gap means that there was none.",
+			func(width float64) template.HTML { return latencyChart(s, width) })
+	}
+}
+
+// ruleSeries returns a series for each commit rule that the run used. All have the length of the run and the same scale.
+func (p *page) ruleSeries() (rules []series) {
+	var scale []Step
+	for _, rule := range []string{"isr", "quorum"} {
+		own := ruleSteps(p.History, rule)
+		if own == nil {
+			continue
+		}
+		steps := make([]Step, len(p.Timeline.Steps))
+		copy(steps, own)
+		scale = append(scale, steps...)
+		rules = append(rules, series{subject: "Commit rule " + rule, steps: steps, faults: p.History.Faults})
+	}
+	for i := range rules {
+		rules[i].scale = scale
+	}
+	return rules
 }
 
 func (p *page) add(title, text string, draw func(width float64) template.HTML) {
@@ -104,26 +142,6 @@ func outagesOf(r *Result) (out []topicOutages) {
 		w.Times, w.All = w.Times+1, w.All+took
 		if took > w.Longest {
 			w.Longest, w.From, w.During = took, s.From, during(r.History.Faults, s)
-		}
-	}
-	return out
-}
-
-// violationsOf gathers what no setting allows, by kind. Examples of what is allowed are left out.
-func violationsOf(r *history.Report) (out []violations) {
-	for _, a := range r.Anomalies { // sorted by kind
-		if a.Count == a.Allowed {
-			continue
-		}
-		if len(out) == 0 || out[len(out)-1].Kind != a.Kind {
-			out = append(out, violations{Kind: a.Kind})
-		}
-		v := &out[len(out)-1]
-		v.Count += a.Count - a.Allowed
-		for _, e := range a.Examples {
-			if e.Allowed == "" {
-				v.Examples = append(v.Examples, e)
-			}
 		}
 	}
 	return out
@@ -190,13 +208,9 @@ var pageTemplate = template.Must(template.New("page").Funcs(template.FuncMap{
 	"round": tenths,
 	"first": func(list []string) []string { return list[:min(shown, len(list))] },
 	"rest":  func(list []string) []string { return list[min(shown, len(list)):] },
-	"texts": func(examples []history.Example) (out []string) {
+	"texts": func(examples []Occurrence) (out []string) {
 		for _, e := range examples {
-			text := e.Text
-			if len(e.Ops) > 0 {
-				text += fmt.Sprintf(" (operations %s)", strings.Trim(fmt.Sprint(e.Ops), "[]"))
-			}
-			out = append(out, text)
+			out = append(out, e.String())
 		}
 		return out
 	},

@@ -49,8 +49,12 @@ func busyHistory(t *testing.T) *Result {
 			What: "a description of the fault, in a sentence of some length"})
 	}
 	h.Losses = []history.Loss{{Key: 0, From: 9, To: noEnd, At: last / 2}}
+	h.Coverage = &history.Coverage{Requested: 4, Ran: map[string]int{"isolate": 1, "kill": 2}, CoveringSeconds: 330, NotRun: []history.NotRun{
+		{Name: "pause", Reason: "the run ended first"}, {Name: "ring", Reason: "impossible here: needs 5 nodes, the cluster has 3"}}}
+	for i, rule := range []string{"isr", "quorum"} {
+		h.Header.Topics[i].Rule, h.Header.Topics[i].Acks = rule, "all"
+	}
 	r := Judge(h)
-	r.Skipped = []string{"ring needs 5 nodes, the cluster has 3"}
 	r.Unsettled = fmt.Errorf("node 1: node 2 is not in sync in torture-isr-disk-all/1")
 	r.Unread = fmt.Errorf("client 7 has not read everything: torture-isr-disk-all/1 is known up to offset 9, next to read is 7")
 	r.Stuck = 2
@@ -161,8 +165,8 @@ func TestPageIsReadableInABrowser(t *testing.T) {
 				}
 				require.Equal(t, Headline(result), seen.Headline)
 				require.Greater(t, seen.Texts, 60)
-				require.Equal(t, 3, seen.Charts)
-				require.Equal(t, 4, seen.Lines)
+				require.Equal(t, 6, seen.Charts)
+				require.Equal(t, 10, seen.Lines)
 				requirePicture(t, shot, int(width), night)
 			})
 		}

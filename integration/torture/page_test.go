@@ -32,7 +32,10 @@ func TestPageLoadsNothingAndEscapesItsData(t *testing.T) {
 	require.NotRegexp(t, regexp.MustCompile(`(?i)<script|src=|href=|url\(|@import|https?:`), page)
 	require.NotContains(t, page, "<t>")
 	require.Contains(t, page, "&lt;t&gt;")
-	require.Contains(t, page, "<h3>unseen: 1</h3>")
+	require.Contains(t, page, "<h3>unseen: 1</h3>\n<p>"+history.Unseen.Meaning())
+	require.Contains(t, page, "<li>&lt;t&gt;/0, offset 4: ")
+	require.Contains(t, page, "<h2>Commit rule isr: produce latency</h2>")
+	require.NotContains(t, page, "Commit rule quorum")
 	require.Contains(t, page, "version <b>v1 &amp; more</b>")
 	require.Contains(t, page, "seed <b>7</b>")
 	require.Contains(t, page, "__consumer_offsets from offset 3 on")
@@ -59,7 +62,7 @@ func TestAxesHaveRoundNumbers(t *testing.T) {
 func TestPageFoldsWhatRepeats(t *testing.T) {
 	const rule = "acks=1 may lose"
 	r := &Result{
-		History: &history.History{Header: history.Header{Topics: []history.Topic{{Name: "a"}, {Name: "b"}}}},
+		History: &history.History{Header: history.Header{Topics: []history.Topic{{Name: "a"}, {Name: "b"}}, Keys: []history.Key{{}}}},
 		Report: history.Report{
 			Topics: []history.TopicReport{
 				{Topic: history.Topic{Name: "a"}, Verdict: history.VerdictOK, Because: "nothing wrong with 7 acknowledged records",

@@ -45,7 +45,7 @@ func NewProcesses(opt ProcessOptions) (*Processes, error) {
 		Binary: opt.Binary, Nodes: opt.Nodes, Dir: opt.Dir, Edges: &harness.EdgeOptions{Seed: opt.Seed},
 		ClusterSettings: []string{fmt.Sprintf("session_timeout: %s", Session)},
 		RaftSettings:    []string{"snapshot_threshold: 32", "snapshot_interval: 5s"}, // so that a run makes snapshots
-		Settings:        "storage: { compaction_interval: 500ms }",                   // so that a run compacts often
+		Settings:        "storage: { compaction_interval: 500ms, retention_check_interval: 500ms }",
 	}
 	if opt.FollowerReads {
 		enableFollowerReads(&o)

@@ -84,13 +84,15 @@ func (r *recorder) collected(replicas []history.Copy, losses []history.Loss) err
 }
 
 // close completes the file and returns the history, with its operations ordered by their ends.
-func (r *recorder) close(unsettled error) (*history.History, error) {
+func (r *recorder) close(unsettled error, coverage *history.Coverage) (*history.History, error) {
 	r.mu.Lock()
 	defer r.mu.Unlock()
 	if unsettled != nil {
 		r.h.Unsettled = unsettled.Error()
 	}
+	r.h.Coverage = coverage
 	if r.out != nil {
+		r.out.SetCoverage(coverage)
 		r.err = errors.Join(r.err, r.out.CloseWith(r.h.Unsettled))
 	}
 	slices.SortStableFunc(r.h.Ops, func(a, b history.Op) int { return cmp.Compare(a.End, b.End) })

@@ -34,6 +34,31 @@ type Silence struct {
 	To    time.Duration `json:"to"`
 }
 
+// ruleSteps returns the steps of the sends that wait for one commit rule: those to its topics with acks=all or min.acks=all. It returns nil
+// if there is no such topic. Operations and Failed count only operations with such a send.
+func ruleSteps(h *history.History, rule string) []Step {
+	waitsForRule := func(t history.Topic) bool { return t.Rule == rule && waitsForCommit(t) }
+	if !slices.ContainsFunc(h.Header.Topics, waitsForRule) {
+		return nil
+	}
+	part := &history.History{Header: h.Header}
+	for _, op := range h.Ops {
+		var sends []history.Mop
+		for _, m := range op.Mops {
+			if m.Send != nil && waitsForRule(h.Header.Topics[h.Header.Keys[m.Send.Key].Topic]) {
+				sends = append(sends, m)
+			}
+		}
+		if len(sends) > 0 {
+			op.Mops = sends
+			part.Ops = append(part.Ops, op)
+		}
+	}
+	return append([]Step{}, timelineOf(part).Steps...)
+}
+
+func waitsForCommit(t history.Topic) bool { return t.Acks == "all" || t.MinAcks == "all" }
+
 // timelineOf computes the timeline of a history. It ignores the final polls.
 func timelineOf(h *history.History) Timeline {
 	var t Timeline

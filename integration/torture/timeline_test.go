@@ -41,3 +41,17 @@ func TestSilenceLastsFromTheFirstTryToAnAcknowledgement(t *testing.T) {
 	}
 	require.Equal(t, []Silence{{Topic: 0, From: 6 * s, To: 10 * s}}, timelineOf(h).Silences)
 }
+
+func TestStepsOfARuleHaveOnlyTheSendsThatWaitForIt(t *testing.T) {
+	const isr, quorum, leaderOnly = 0, 1, 2
+	h := &history.History{Header: history.Header{
+		Topics: []history.Topic{{Rule: "isr", Acks: "all"}, {Rule: "quorum", Acks: "1", MinAcks: "all"}, {Rule: "isr", Acks: "1"}},
+		Keys:   []history.Key{{Topic: isr}, {Topic: quorum}, {Topic: leaderOnly}}}}
+	ms := time.Millisecond
+	h.Ops = []history.Op{sendOp(leaderOnly, history.OK, 0, ms), sendOp(quorum, history.OK, 0, 5*ms), sendOp(isr, history.OK, 0, 1500*ms)}
+	require.Equal(t, []Step{{}, {Operations: 1, Acknowledged: 1, P50: 1500 * ms, P99: 1500 * ms}}, ruleSteps(h, "isr"))
+	require.Equal(t, []Step{{Operations: 1, Acknowledged: 1, P50: 5 * ms, P99: 5 * ms}}, ruleSteps(h, "quorum"))
+
+	h.Header.Topics[quorum].Rule = "isr"
+	require.Nil(t, ruleSteps(h, "quorum"))
+}

@@ -14,8 +14,20 @@ import (
 // partitions is the number of partitions of each topic.
 const partitions = 2
 
-// topicSet returns one topic for every combination of commit rule, durability and acks that makes a difference. Topics have three
-// replicas; on five nodes and more, quorum topics have five. Compacted topics are left out where the cluster does not support them.
+// Sizes that let a run of two minutes roll, expire and compact segments, also with transactions or on a busy machine.
+const (
+	segmentBytes      = 16 << 10
+	smallSegmentBytes = 2 << 10 // of topics that expire or are compacted
+	retentionBytes    = 6 << 10
+
+	// retainedOffsets is what the checker and the workload rely on. An offset takes less than 90 bytes, so retentionBytes hold twice as
+	// many. The surplus is for what they cannot count, such as epoch markers.
+	retainedOffsets = 32
+)
+
+// topicSet returns one topic for every combination of commit rule, durability and acks that makes a difference, and for each rule
+// one that expires and one that is compacted. Topics have three replicas; on five nodes and more, quorum topics have five.
+// Compacted topics are left out where the cluster does not support them.
 func topicSet(nodes int, compacted bool) []history.Topic {
 	var all []history.Topic
 	add := func(name, rule, durability, minAcks, acks string) {
@@ -33,6 +45,10 @@ func topicSet(nodes int, compacted bool) []history.Topic {
 		}
 		add(rule+"-memory-1", rule, "memory", "0", "1")
 		add(rule+"-memory-raised", rule, "memory", "all", "1") // min.acks raises acks=1 to all
+	}
+	for _, rule := range []string{"isr", "quorum"} {
+		add(rule+"-disk-expire", rule, "disk", "0", "all") // on disk, so that no fault may lose what the tail reader has passed
+		all[len(all)-1].Retains = retainedOffsets
 	}
 	if compacted {
 		add("isr-memory-compact", "isr", "memory", "0", "all")
@@ -72,8 +88,14 @@ func settingsOf(t history.Topic, foreign bool) map[string]*string {
 	min := fmt.Sprint(t.MinISR)
 	set := map[string]*string{"min.insync.replicas": &min}
 	if !foreign {
-		small := "65536" // so that a run rolls segments
-		set["commit.rule"], set["commit.durability"], set["min.acks"], set["internal.segment.bytes"] = &t.Rule, &t.Durability, &t.MinAcks, &small
+		set["commit.rule"], set["commit.durability"], set["min.acks"] = &t.Rule, &t.Durability, &t.MinAcks
+		set["internal.segment.bytes"] = new(fmt.Sprint(segmentBytes))
+	}
+	if t.Compact || t.Retains > 0 {
+		set["internal.segment.bytes"] = new(fmt.Sprint(smallSegmentBytes))
+	}
+	if t.Retains > 0 {
+		set["retention.bytes"] = new(fmt.Sprint(retentionBytes))
 	}
 	if t.Compact {
 		compact, ratio, second := "compact", "0.01", "1000"
@@ -83,14 +105,10 @@ func settingsOf(t history.Topic, foreign bool) map[string]*string {
 }
 
 // createTopics creates the topics.
-func createTopics(ctx context.Context, admin *kadm.Client, topics []history.Topic, foreign, transactions bool) error {
+func createTopics(ctx context.Context, admin *kadm.Client, topics []history.Topic, foreign bool) error {
 	for _, t := range topics {
-		settings := settingsOf(t, foreign)
-		if transactions && t.Compact {
-			settings["internal.segment.bytes"] = kadm.StringPtr("4096") // this workload writes less, and must still be compacted
-		}
 		ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
-		r, err := admin.CreateTopic(ctx, partitions, int16(t.Replicas), settings, t.Name)
+		r, err := admin.CreateTopic(ctx, partitions, int16(t.Replicas), settingsOf(t, foreign), t.Name)
 		cancel()
 		if err != nil {
 			return fmt.Errorf("create topic %s: %w (%s)", t.Name, err, r.ErrMessage)

@@ -72,6 +72,8 @@ type Result struct {
 	FollowerRecords *int64 // records that followers served to consumers; nil: not counted
 
 	Availability []Availability // by fault and commit rule
+
+	Segments Segments
 }
 
 // Place is the cluster under test: child processes, containers or an existing cluster.
@@ -146,11 +148,11 @@ func Run(ctx context.Context, opt Options) (*Result, error) {
 type runner struct {
 	opt         Options
 	rec         *recorder
-	site        *nemesis.Site       // nil: no faults
-	schedule    *nemesis.Schedule   // nil: no faults
-	unsupported map[string][]string // faults that the cluster does not support, by reason
-	unsettled   error               // why the cluster did not recover
-	unread      error               // what clients could not read at the end; the checker decides whether it is lost
+	site        *nemesis.Site     // nil: no faults
+	schedule    *nemesis.Schedule // nil: no faults
+	unsupported []history.NotRun  // faults that the cluster does not support
+	unsettled   error             // why the cluster did not recover
+	unread      error             // what clients could not read at the end; the checker decides whether it is lost
 	events      map[Event]int
 	racks       []string // of the consumers
 	health      healthSampler
@@ -230,7 +232,7 @@ func (r *runner) makeTopics(ctx context.Context) (history.Header, error) {
 	}
 	defer c.Close()
 	r.opt.Place.Made(names(topics))
-	if err := createTopics(ctx, kadm.NewClient(c), topics, r.opt.Place.Foreign(), r.opt.Transactions); err != nil {
+	if err := createTopics(ctx, kadm.NewClient(c), topics, r.opt.Place.Foreign()); err != nil {
 		return h, err
 	}
 	if err := r.opt.Place.Settled(ctx); err != nil {
@@ -329,7 +331,7 @@ func (r *runner) check() (*Result, error) {
 	if r.unsettled == nil && r.unread != nil {
 		r.unsettled = errors.New("the final read did not complete")
 	}
-	h, err := r.rec.close(r.unsettled)
+	h, err := r.rec.close(r.unsettled, r.coverage())
 	if err != nil {
 		return nil, err
 	}
@@ -351,6 +353,7 @@ func Judge(h *history.History) *Result {
 		Skipped: []string{}}
 	r.Transactions = countTransactions(h)
 	r.Availability = availabilityOf(h)
+	r.Segments = segmentsOf(h)
 	noCommit := len(r.Transactions) > 0 && r.Transactions["committed"] == 0
 	if r.Report.Exit == history.ExitOK && (r.Report.Acknowledged == 0 || noCommit) {
 		r.Report.Verdict, r.Report.Exit = verdictInconclusive, history.ExitUnrecovered

@@ -138,6 +138,7 @@ func (c *Cluster) Up(ctx context.Context) error {
 		settings: map[string]string{
 			"dev_mode": "true", "cluster.session_timeout": c.opt.Session.String(), "storage.segment_bytes": "1MiB",
 			"storage.disk_stop": diskStop, "storage.reserve_file": reserveFile, "log.format": "json", "log.level": "info",
+			"storage.compaction_interval": "500ms", "storage.retention_check_interval": "500ms",
 		},
 	})
 	if err != nil {

@@ -52,8 +52,9 @@ type Run struct {
 
 	committers  []*committer // empty: the cluster has no consumer groups
 	libraries   []library    // slots alternate between them
-	acksAllKeys []int        // keys of topics with acks=all, which transactions need
-	txnSlots    []txnSlot    // by slot
+	allKeys     []int
+	acksAllKeys []int     // keys of topics with acks=all, which transactions need
+	txnSlots    []txnSlot // by slot
 }
 
 // topicPartition is a partition.
@@ -67,6 +68,11 @@ type keyState struct {
 	values  atomic.Int64 // number of values handed out
 	reached atomic.Int64 // highest offset that was acknowledged or polled; -1: none
 	seen    atomic.Int64 // highest offset that was polled; -1: none
+
+	inFlight atomic.Int64 // sends that have not returned
+	unknown  atomic.Int64 // sends with an unknown outcome since the last one that returned an offset
+	written  atomic.Int64 // offset after the highest one that a send returned, also within a transaction
+	tailed   atomic.Int64 // next offset of the tail reader
 }
 
 // NewRun returns a run over the topics and keys of a header.
@@ -82,6 +88,7 @@ func NewRun(opt RunOptions) (*Run, error) {
 	r.txnSlots = make([]txnSlot, opt.Processes)
 	for i, k := range opt.Header.Keys {
 		r.keyOf[topicPartition{opt.Header.Topics[k.Topic].Name, k.Partition}] = i
+		r.allKeys = append(r.allKeys, i)
 		if opt.Header.Topics[k.Topic].Acks == "all" {
 			r.acksAllKeys = append(r.acksAllKeys, i)
 		}
@@ -90,6 +97,9 @@ func NewRun(opt RunOptions) (*Run, error) {
 	}
 	if opt.Header.Transactions && len(r.acksAllKeys) == 0 {
 		return nil, errors.New("transactions need a topic whose producers send with acks=all")
+	}
+	if err := r.checkExpiring(); err != nil {
+		return nil, err
 	}
 	if opt.Header.Subscriptions {
 		for group := range offsetGroups {
@@ -135,6 +145,7 @@ func (r *Run) Drive(ctx context.Context) {
 	for _, b := range r.committers {
 		all.Go(func() { b.work(ctx) })
 	}
+	all.Go(func() { r.tail(ctx) })
 	all.Wait()
 }
 
@@ -212,7 +223,7 @@ func (p *process) do(ctx context.Context) history.Op {
 		}
 	case d < 150:
 		op.F = history.Send
-		p.sends(ctx, &op, rng.IntN(len(r.keys)))
+		p.sends(ctx, &op, r.allKeys)
 	default:
 		op.F = history.Poll
 		p.polls(ctx, &op)
@@ -235,9 +246,10 @@ func (p *process) done(op *history.Op) {
 	p.run.opt.Sink.Op(*op)
 }
 
-// sends sends one value as part of an operation. It returns false if the value may not be in the log.
-func (p *process) sends(ctx context.Context, op *history.Op, key int) bool {
-	mop, t, err := p.send(ctx, op, key)
+// sends sends one value to one of the keys, as part of an operation. It returns false if the value may not be in the log.
+func (p *process) sends(ctx context.Context, op *history.Op, keys []int) bool {
+	mop, t, err := p.send(ctx, op, p.reserveKey(keys))
+	p.run.releaseKey(mop.Send, t)
 	op.Mops = append(op.Mops, mop)
 	if err == nil {
 		return true
@@ -270,7 +282,7 @@ func (p *process) group(ctx context.Context, op *history.Op) {
 			if !p.polls(ctx, op) {
 				return
 			}
-		} else if !p.sends(ctx, op, p.rng.IntN(len(p.run.keys))) {
+		} else if !p.sends(ctx, op, p.run.allKeys) {
 			return
 		}
 	}
@@ -338,10 +350,7 @@ const (
 func (r *Run) finish(ctx context.Context, slot int, settled bool) error {
 	p := r.newProcess(slot, rand.New(rand.NewPCG(r.opt.Header.Seed, uint64(slot)+1e6)))
 	defer func() { p.close() }()
-	keys := make([]int, len(r.keys))
-	for i := range keys {
-		keys[i] = i
-	}
+	keys := r.allKeys
 	var lastProgress time.Time
 	for {
 		if p.reader == nil || time.Since(lastProgress) > finalRestartTimeout {

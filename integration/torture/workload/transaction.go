@@ -92,7 +92,7 @@ func (p *process) transaction(ctx context.Context, op *history.Op) {
 		if p.rng.IntN(2) == 0 {
 			good = p.polls(ctx, op)
 		} else {
-			good = p.sends(ctx, op, p.run.acksAllKeys[p.rng.IntN(len(p.run.acksAllKeys))])
+			good = p.sends(ctx, op, p.run.acksAllKeys)
 		}
 		if !good {
 			break
