@@ -65,8 +65,8 @@ func (t *translation) secureListener(ours, theirs string) {
 	key, shown := "listeners."+ours, strings.ToUpper(theirs)
 	if sasl {
 		t.require(origin, func(c *Config) bool { return len(c.Listeners[ours].Login.Mechanisms) > 0 },
-			"listener %s uses SASL, and JAAS users are not translated; set %s and access.first_user_file",
-			shown, keyAndVariable(key+".login.mechanisms"))
+			"listener %s uses SASL, and JAAS users are not translated; set %s, and %s to a file that holds name:password",
+			shown, keyAndVariable(key+".login.mechanisms"), keyAndVariable("access.first_user_file"))
 		if p := t.listenerProperty(theirs, "connections.max.reauth.ms", "connections.max.reauth.ms"); p.value != "" {
 			t.set(key+".login.lifetime", p.value+"ms", p.origin)
 		}

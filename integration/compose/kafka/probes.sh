@@ -5,7 +5,9 @@ set -eux
 fails() { if "$@"; then exit 1; fi; }
 
 timeout 100s sh -c 'until nc -z kafka 29092; do sleep 0.2; done'
+fails kafka-topics --zookeeper zookeeper:2181 --list # no broker is known yet
 cub kafka-ready -b kafka:29092 1 60
+kafka-topics --create --zookeeper zookeeper:2181 --topic old-style --partitions 4 --replication-factor 1
 
 for probe in 'nc -z kafka PORT' 'nc -vz -w 9 kafka PORT' 'nc kafka PORT -z' 'timeout 9 nc -zw9 kafka PORT' 'nc -w 9 kafka PORT </dev/null' \
   '</dev/tcp/kafka/PORT' 'timeout 9 bash -c "echo >/dev/tcp/kafka/PORT"'; do

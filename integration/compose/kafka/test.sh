@@ -91,6 +91,7 @@ health_check_and_init() {
 
 shell() {
   up_with_init
+  expect "topics by --zookeeper" old-style "$(docker exec "$container" kafka-topics.sh --zookeeper=zookeeper:2181 --list)"
   round_trip from-hook 2
 }
 
