@@ -206,7 +206,7 @@ func TestScenariosAgreeWithAnIndependentClient(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
-			r := startScenario(t, name+" --keep --rate 100/s --size 100")
+			r := startScenario(t, name+" --keep --duration 8s --rate 100/s --size 100")
 			witnesses := map[string]*witness{}
 			for running := true; running; {
 				for topic := range outcomes {
@@ -278,7 +278,7 @@ func requireSameLoss(t *testing.T, row scenarioRow, want scenarioOutcome, w *wit
 func TestScenariosRejectAFaultWithoutEffect(t *testing.T) {
 	e2e.OptIn(t, "commit-scenarios")
 	e2e.Parallel(t)
-	r := startScenario(t, "hung-follower --duration 4s --rate 50/s")
+	r := startScenario(t, "hung-follower --duration 8s --rate 50/s")
 	require.NoError(t, syscall.Kill(r.awaitFrozen(), syscall.SIGCONT))
 	require.Equal(t, 8, r.wait())
 	result := r.result()
@@ -305,6 +305,9 @@ func TestScenariosLeaveNothingAfterAnInterrupt(t *testing.T) {
 func (r *scenarioRun) awaitFrozen() (frozen int) {
 	e2e.Await(r.t, e2e.LongWait, "a node is frozen", func() error {
 		states := r.nodeStates()
+		if left, err := os.ReadDir(r.tmp); err == nil && len(left) == 0 {
+			r.t.Fatalf("the run ended before a frozen node was seen: exit code %d\n%s", r.wait(), &r.stdout)
+		}
 		for pid, state := range states {
 			if state == "T" {
 				frozen = pid
