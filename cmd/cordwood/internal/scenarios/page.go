@@ -44,8 +44,6 @@ func rowClasses(r Row) string {
 const (
 	axisMinMillis = 0.1
 	axisMaxMillis = 20_000
-	// labelledOutage is the share of the time axis, in percent, from which an outage has room for its length.
-	labelledOutage = 2
 	// highlightedMillis is the length from which the table highlights an outage.
 	highlightedMillis = 1000
 )
@@ -139,7 +137,7 @@ func newLane(row Row, axis timeAxis, stepMillis float64) lane {
 	l.Bars, l.Never = bars.String(), never.String()
 	for _, o := range row.Outages {
 		stall := axis.box(o.FromMillis, o.FromMillis+o.Millis)
-		if stall.Width >= labelledOutage {
+		if o == row.LongestOutage { // labels of neighbouring outages would overlap
 			stall.Text = o.text()
 		}
 		l.Stalls = append(l.Stalls, stall)
