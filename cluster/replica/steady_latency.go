@@ -161,12 +161,16 @@ func periodOf(s *steady.Stats) dialect.SteadyPeriod {
 	period := dialect.SteadyPeriod{LeaderChanges: s.LeaderChanges}
 	for rule := range steady.Rules {
 		w := &s.Rules[rule]
-		out := dialect.SteadyWaits{Integral: w.Integral, Max: w.Max, Stalled: w.Stalled, WaitedFor: map[int32]float64{}}
+		out := dialect.SteadyWaits{Integral: w.Integral, Max: w.Max, Stalled: w.Stalled,
+			WaitedFor: map[int32]float64{}, StalledBy: map[int32]float64{}}
 		for b := range w.Buckets() {
 			out.Buckets = append(out.Buckets, dialect.WaitBucket(b))
 		}
 		for _, share := range w.WaitedFor {
 			out.WaitedFor[share.Replica] = share.Seconds
+			if share.Stalled > 0 {
+				out.StalledBy[share.Replica] = share.Stalled
+			}
 		}
 		period.Rules[rule] = out
 	}

@@ -65,6 +65,8 @@ func TestFollowerThatLeavesTheISRIsBlamedUnderBothRules(t *testing.T) {
 			isr, quorum := after.SinceStart.Rules[steady.ISR], after.SinceStart.Rules[steady.Quorum]
 			require.Equal(t, []float64{4, 4, 0.25, 0}, []float64{isr.Max, isr.Stalled, quorum.Max, quorum.Stalled})
 			require.Equal(t, map[int32]float64{3: 4}, isr.WaitedFor)
+			require.Equal(t, map[int32]float64{3: 4}, isr.StalledBy)
+			require.Empty(t, quorum.StalledBy)
 			require.Equal(t, map[int32]float64{2: 0.25}, quorum.WaitedFor)
 			metrics := gathered(t, leader.m)
 			require.Contains(t, metrics, `cordwood_produce_ack_steady_seconds{rule="isr"} 4001`)

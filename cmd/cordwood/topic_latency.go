@@ -49,8 +49,12 @@ func (v *latencyView) periodTable(w io.Writer, when string, period *client.Stead
 		if id, ok := r.MostAwaited(); ok {
 			awaited = fmt.Sprintf("node %d: %.2fs", id, r.WaitedFor[id])
 		}
-		fmt.Fprintf(w, "%s\t%.1fs\t%.2fms\t%.2fms\t%.2fms\t%.1fs\t%s\t%s\n",
-			r.Rule, r.Measured, r.P50, r.P99, r.Max, r.Stalled, awaited, v.role(r.Rule))
+		stalled := fmt.Sprintf("%.1fs", r.Stalled)
+		if id, ok := r.MostStalling(); ok {
+			stalled += fmt.Sprintf(" (node %d)", id)
+		}
+		fmt.Fprintf(w, "%s\t%.1fs\t%.2fms\t%.2fms\t%.2fms\t%s\t%s\t%s\n",
+			r.Rule, r.Measured, r.P50, r.P99, r.Max, stalled, awaited, v.role(r.Rule))
 	}
 	if period.LeaderChanges > 0 {
 		fmt.Fprintf(w, "%s: the time without a leader is not included\n", count(int(period.LeaderChanges), "leader change"))

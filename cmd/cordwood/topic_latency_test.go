@@ -14,7 +14,7 @@ func TestLatencyShowsASteadyProducer(t *testing.T) {
 	fast := dialect.SteadyWaits{Buckets: []dialect.WaitBucket{{Low: 0.001, High: 0.002, Weight: 10}}, Max: 0.002,
 		WaitedFor: map[int32]float64{2: 0.5}}
 	stalled := dialect.SteadyWaits{Buckets: []dialect.WaitBucket{{Low: 0.001, High: 0.002, Weight: 6}, {Low: 0.002, High: 4, Weight: 4}},
-		Max: 4, Stalled: 4, WaitedFor: map[int32]float64{2: 0.25, 3: 4}}
+		Max: 4, Stalled: 4, WaitedFor: map[int32]float64{2: 0.25, 3: 4}, StalledBy: map[int32]float64{3: 4}}
 	steady := &dialect.SteadyLatency{
 		SinceStart: dialect.SteadyPeriod{Rules: [3]dialect.SteadyWaits{fast, fast, stalled}, LeaderChanges: 1},
 		Recent:     &dialect.SteadyPeriod{Rules: [3]dialect.SteadyWaits{2: stalled}},

@@ -186,7 +186,8 @@ func (s *steadyCluster) compare(t *testing.T, follower string, table *Table) {
 			if affected && follower == "paused" {
 				longest := percentile(latencies[rule], 1)
 				require.InEpsilon(t, longest.Seconds(), got.Max/1000, 0.25)
-				require.InEpsilon(t, longest.Seconds(), got.Stalled, 0.25)
+				require.InEpsilon(t, longest.Seconds(), got.StalledBy[int32(s.victim.ID)], 0.25)
+				require.GreaterOrEqual(t, got.Stalled, 0.75*longest.Seconds())
 			}
 		}
 	}
@@ -202,10 +203,10 @@ func (s *steadyCluster) pauseVictim(t *testing.T, p *steadyProducer) {
 	var got client.SteadyRule
 	e2e.Await(t, 30*time.Second, "a stall in the report", func() error {
 		got = s.reported(t, p.topic)["isr"]
-		return e2e.Check(got.Stalled > 0, got)
+		return e2e.Check(got.Stalled >= 1, got)
 	})
 	t.Logf("first report of the stall: %+v", got)
-	blamed, _ := got.MostAwaited()
+	blamed, _ := got.MostStalling()
 	require.EqualValues(t, s.victim.ID, blamed)
 	if !s.busyMachine {
 		require.GreaterOrEqual(t, got.Waiting, 500.0, "the stall still goes on")

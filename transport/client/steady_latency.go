@@ -44,16 +44,22 @@ type SteadyRule struct {
 	Max       float64           `json:"maxMillis"`
 	Stalled   float64           `json:"stalledSeconds"`   // periods of 0.5 s or more in which no pending batch was acknowledged
 	WaitedFor map[int32]float64 `json:"waitedForSeconds"` // time with a pending batch, by the replica that it waited for
+	StalledBy map[int32]float64 `json:"stalledBySeconds"` // the part of WaitedFor in stalls
 	Waiting   float64           `json:"waitingMillis"`    // age of the oldest batch that is pending now
 }
 
 // MostAwaited returns the replica with the most waiting time; ok is false if there was none.
-func (r *SteadyRule) MostAwaited() (replica int32, ok bool) {
-	if len(r.WaitedFor) == 0 {
+func (r *SteadyRule) MostAwaited() (replica int32, ok bool) { return largestShare(r.WaitedFor) }
+
+// MostStalling returns the replica with the most stalled time; ok is false if there was none.
+func (r *SteadyRule) MostStalling() (replica int32, ok bool) { return largestShare(r.StalledBy) }
+
+func largestShare(seconds map[int32]float64) (replica int32, ok bool) {
+	if len(seconds) == 0 {
 		return 0, false
 	}
-	ids := slices.Sorted(maps.Keys(r.WaitedFor))
-	return slices.MaxFunc(ids, func(a, b int32) int { return cmp.Compare(r.WaitedFor[a], r.WaitedFor[b]) }), true
+	ids := slices.Sorted(maps.Keys(seconds))
+	return slices.MaxFunc(ids, func(a, b int32) int { return cmp.Compare(seconds[a], seconds[b]) }), true
 }
 
 // steadyLatencyOf merges the nodes' reports of a topic. A figure is unknown if a node has measured batches that it would omit.
@@ -107,7 +113,7 @@ func mergePeriods(periods []*dialect.SteadyPeriod, waiting [3]float64) *SteadyPe
 		out.LeaderChanges += p.LeaderChanges
 	}
 	for i, name := range []string{"leader", "quorum", "isr"} {
-		r := SteadyRule{Rule: name, WaitedFor: map[int32]float64{}, Waiting: waiting[i] * 1000}
+		r := SteadyRule{Rule: name, WaitedFor: map[int32]float64{}, StalledBy: map[int32]float64{}, Waiting: waiting[i] * 1000}
 		weights, integral := map[waitRange]float64{}, 0.0
 		for _, p := range periods {
 			w := &p.Rules[i]
@@ -117,6 +123,9 @@ func mergePeriods(periods []*dialect.SteadyPeriod, waiting [3]float64) *SteadyPe
 			}
 			for id, seconds := range w.WaitedFor {
 				r.WaitedFor[id] += seconds
+			}
+			for id, seconds := range w.StalledBy {
+				r.StalledBy[id] += seconds
 			}
 			integral += w.Integral
 			r.Max = max(r.Max, w.Max*1000)

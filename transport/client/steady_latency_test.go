@@ -23,12 +23,12 @@ func steadyOf(reports map[int32]*dialect.AckLatency) SteadyLatency {
 func TestSteadyLatencyOfNodesAddsUp(t *testing.T) {
 	got := steadyOf(map[int32]*dialect.AckLatency{
 		1: steadyReport(dialect.SteadyWaits{Buckets: []dialect.WaitBucket{{Low: 4, High: 5, Weight: 2}, {Low: 1, High: 2, Weight: 48}},
-			Integral: 80, Max: 4.5, Stalled: 4, WaitedFor: map[int32]float64{2: 1, 3: 4}}),
+			Integral: 80, Max: 4.5, Stalled: 4, WaitedFor: map[int32]float64{2: 1, 3: 4}, StalledBy: map[int32]float64{3: 4}}),
 		2: steadyReport(dialect.SteadyWaits{Buckets: []dialect.WaitBucket{{Low: 0.5, High: 1, Weight: 50}},
 			Integral: 40, Max: 1, Stalled: 1, WaitedFor: map[int32]float64{1: 2, 3: 1}}),
 	})
 	want := SteadyRule{Rule: "isr", Measured: 100, Mean: 1200, P50: 1000, P99: 4250, Max: 4500, Stalled: 5, Waiting: 4500,
-		WaitedFor: map[int32]float64{1: 2, 2: 1, 3: 5}}
+		WaitedFor: map[int32]float64{1: 2, 2: 1, 3: 5}, StalledBy: map[int32]float64{3: 4}}
 	require.Equal(t, want, got.SinceStart.Rules[2])
 	require.Equal(t, got.SinceStart, got.Recent)
 	require.EqualValues(t, 2, got.Recent.LeaderChanges)

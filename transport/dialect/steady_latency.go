@@ -32,6 +32,7 @@ type SteadyWaits struct {
 	Max       float64           `json:"max"`
 	Stalled   float64           `json:"stalled"`
 	WaitedFor map[int32]float64 `json:"waitedFor,omitempty"` // by replica
+	StalledBy map[int32]float64 `json:"stalledBy,omitempty"` // the part of WaitedFor in stalls
 }
 
 // WaitBucket holds the time during which the wait was in [Low, High).

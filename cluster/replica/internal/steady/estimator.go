@@ -152,7 +152,11 @@ func (e *estimator) charge(now time.Duration, w *Waits, replicas ...int32) {
 		return
 	}
 	for _, id := range replicas {
-		w.charge(id, seconds(now-e.charged)/float64(len(replicas)))
+		share := Share{Replica: id, Seconds: seconds(now-e.charged) / float64(len(replicas))}
+		if e.stalled(now) {
+			share.Stalled = share.Seconds
+		}
+		w.charge(share)
 	}
 	e.charged = now
 }

@@ -58,6 +58,7 @@ type Waits struct {
 type Share struct {
 	Replica int32
 	Seconds float64
+	Stalled float64 // the part of Seconds in stalls, which ordinary waits would hide over a long period
 }
 
 // Bucket holds the time during which the wait was in [Low, High).
@@ -116,14 +117,15 @@ func (w *Waits) addRamp(low, high float64) {
 	w.Max = max(w.Max, high)
 }
 
-func (w *Waits) charge(replica int32, seconds float64) {
+func (w *Waits) charge(share Share) {
 	for i := range w.WaitedFor {
-		if w.WaitedFor[i].Replica == replica {
-			w.WaitedFor[i].Seconds += seconds
+		if w.WaitedFor[i].Replica == share.Replica {
+			w.WaitedFor[i].Seconds += share.Seconds
+			w.WaitedFor[i].Stalled += share.Stalled
 			return
 		}
 	}
-	w.WaitedFor = append(w.WaitedFor, Share{replica, seconds})
+	w.WaitedFor = append(w.WaitedFor, share)
 }
 
 func (w *Waits) add(o *Waits) {
@@ -136,6 +138,6 @@ func (w *Waits) add(o *Waits) {
 	w.Max = max(w.Max, o.Max)
 	w.Stalled += o.Stalled
 	for _, share := range o.WaitedFor {
-		w.charge(share.Replica, share.Seconds)
+		w.charge(share)
 	}
 }

@@ -14,16 +14,23 @@ const longWait = 500;
 
 const seconds = (s) => ms(s * 1000);
 
+/** Returns [replica, seconds], or undefined if there is none. */
+const largestShare = (shares) => Object.entries(shares).sort((a, b) => b[1] - a[1])[0];
+
+function stalled(rule) {
+	const top = largestShare(rule.stalledBySeconds);
+	return rule.stalledSeconds ? `${seconds(rule.stalledSeconds)}${top ? ` (n${top[0]})` : ''}` : 'never';
+}
+
 function mostAwaited(rule) {
-	const [top] = Object.entries(rule.waitedForSeconds).sort((a, b) => b[1] - a[1]);
+	const top = largestShare(rule.waitedForSeconds);
 	return top ? `n${top[0]}: ${seconds(top[1])}` : '–';
 }
 
 /** The cells from p50 to Measured. */
 function figures(rule) {
 	if (!rule.measuredSeconds) return Array(6).fill('–');
-	const stalled = rule.stalledSeconds ? seconds(rule.stalledSeconds) : 'never';
-	return [ms(rule.p50Millis), ms(rule.p99Millis), ms(rule.maxMillis), stalled, mostAwaited(rule), seconds(rule.measuredSeconds)];
+	return [ms(rule.p50Millis), ms(rule.p99Millis), ms(rule.maxMillis), stalled(rule), mostAwaited(rule), seconds(rule.measuredSeconds)];
 }
 
 function headlineOf(period, periodId) {
