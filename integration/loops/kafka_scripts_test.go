@@ -54,7 +54,7 @@ var scriptSteps = []struct {
 		"--property ignore.error=true", stdin: "h:1,i:2,\tk\tv\nj\tw\n"},
 	{line: "kafka-console-consumer $SASL --topic plain.v1 --from-beginning --max-messages 7 --formatter-property print.timestamp=true " +
 		"--formatter-property print.partition=true --formatter-property print.offset=true --formatter-property print.headers=true " +
-		"--formatter-property print.key=true --formatter-property print.epoch=true"},
+		"--formatter-property print.key=true"},
 	{line: "kafka-console-consumer $PLAIN --topic plain.v1 --partition 0 --offset 5 --timeout-ms 10000 --property print.key=true " +
 		"--property key.separator=- --property null.literal=none"},
 	{line: "kafka-console-consumer $PLAIN --topic plain.v1 --group g --from-beginning --max-messages 3"},

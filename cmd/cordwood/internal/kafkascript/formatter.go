@@ -19,7 +19,7 @@ const (
 
 // Formatter prints records like Kafka's DefaultMessageFormatter.
 type Formatter struct {
-	timestamp, partition, offset, epoch, headers, key, value bool
+	timestamp, partition, offset, headers, key, value bool
 
 	fieldSeparator, lineSeparator, headersSeparator string
 	nullLiteral                                     string
@@ -42,7 +42,7 @@ func (a *arguments) formatter() (Formatter, error) {
 	p := &properties{kind: "formatter", values: values}
 	f := Formatter{
 		timestamp: p.enabled("print.timestamp"), partition: p.enabled("print.partition"), offset: p.enabled("print.offset"),
-		epoch: p.enabled("print.epoch"), headers: p.enabled("print.headers"), key: p.enabled("print.key"), value: !p.disabled("print.value"),
+		headers: p.enabled("print.headers"), key: p.enabled("print.key"), value: !p.disabled("print.value"),
 		fieldSeparator:    p.text("key.separator", "\t"),
 		lineSeparator:     p.text("line.separator", "\n"),
 		headersSeparator:  p.text("headers.separator", ","),
@@ -68,9 +68,6 @@ func (f *Formatter) Format(r *kgo.Record) (string, error) {
 	}
 	if f.offset {
 		fields = append(fields, fmt.Sprint("Offset:", r.Offset))
-	}
-	if f.epoch {
-		fields = append(fields, fmt.Sprint("Epoch:", r.LeaderEpoch))
 	}
 	if f.headers {
 		fields = append(fields, f.formatHeaders(r.Headers))

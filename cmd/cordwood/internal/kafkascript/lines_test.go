@@ -61,12 +61,12 @@ func TestRecordsOfLines(t *testing.T) {
 }
 
 func TestFormatter(t *testing.T) {
-	r := &kgo.Record{Topic: "t", Partition: 2, Offset: 7, LeaderEpoch: 3, Timestamp: time.UnixMilli(1234), Value: []byte("\xff\xff\xff\xfe")}
+	r := &kgo.Record{Topic: "t", Partition: 2, Offset: 7, Timestamp: time.UnixMilli(1234), Value: []byte("\xff\xff\xff\xfe")}
 	for properties, want := range map[string]string{
 		"print.value=false":                         "",
 		"value.deserializer=" + integerDeserializer: "-2\n",
-		"print.value=false print.key=true print.headers=true print.epoch=true print.offset=true print.partition=true " +
-			"print.timestamp=TRUE": "CreateTime:1234\tPartition:2\tOffset:7\tEpoch:3\tNO_HEADERS\tnull\n",
+		"print.value=false print.key=true print.headers=true print.offset=true print.partition=true " +
+			"print.timestamp=TRUE": "CreateTime:1234\tPartition:2\tOffset:7\tNO_HEADERS\tnull\n",
 	} {
 		got, err := formatterWith(t, properties).Format(r)
 		require.NoError(t, err)
