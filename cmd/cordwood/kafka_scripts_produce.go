@@ -111,7 +111,7 @@ func (s *scriptRun) sendLines(ctx, delivery context.Context, c *client.Client, p
 		}
 		flushErr := c.Flush(delivery)
 		if _, _, failed := t.counts(); failed > 0 || flushErr != nil {
-			return nil // the tally has the cause
+			return nil //nolint:nilerr // the tally has the cause
 		}
 	}
 }
