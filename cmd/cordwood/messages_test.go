@@ -125,10 +125,12 @@ func TestMessagesNameRealCommandsFlagsAndKeys(t *testing.T) {
 			if err != nil {
 				return err
 			}
+			emulatesKafka := strings.Contains(path, "kafkascript") || strings.Contains(path, "kafka_scripts")
 			for n := range ast.Preorder(file) {
 				if text := concatenated(n); strings.Contains(text, " ") {
 					for _, name := range v.unknown(text) {
-						assert.True(t, slices.Contains(unrelated, name), "%s: %q does not exist", files.Position(n.Pos()), name)
+						kafkaFlag := emulatesKafka && strings.HasPrefix(name, "--")
+						assert.True(t, kafkaFlag || slices.Contains(unrelated, name), "%s: %q does not exist", files.Position(n.Pos()), name)
 					}
 				}
 			}
