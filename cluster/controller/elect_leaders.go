@@ -38,13 +38,14 @@ func (c *Controller) ElectLeaders(
 	stop := context.AfterFunc(term.ctx, cancel)
 	defer stop()
 	e := electionRequest{term: term, replica: replica, out: out}
+	if replica != metadata.NoNode {
+		term.reconciler.beginChoice(partitions)
+		defer term.reconciler.endChoice(partitions, out)
+	}
 	if unclean {
 		e.unclean(ctx, partitions)
 	} else {
 		e.move(ctx, partitions)
-	}
-	if replica != metadata.NoNode {
-		term.reconciler.hold(partitions, out)
 	}
 	return out
 }
@@ -145,8 +146,14 @@ func (e *electionRequest) await(
 	}
 }
 
-// hold exempts leaders that an operator chose from preferred leader election.
-func (k *reconciler) hold(ids []record.PartitionID, became map[record.PartitionID]error) {
+func (k *reconciler) beginChoice(ids []record.PartitionID) {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	k.planner.BeginChoice(ids)
+}
+
+// endChoice exempts the leaders that an operator chose from preferred leader election.
+func (k *reconciler) endChoice(ids []record.PartitionID, became map[record.PartitionID]error) {
 	image := k.term.c.Image()
 	k.mu.Lock()
 	defer k.mu.Unlock()
@@ -155,6 +162,7 @@ func (k *reconciler) hold(ids []record.PartitionID, became map[record.PartitionI
 			k.planner.Hold(p)
 		}
 	}
+	k.planner.EndChoice(ids)
 }
 
 func (k *reconciler) force(ids []record.PartitionID, replica int32) {

@@ -96,6 +96,24 @@ func (d *Reconciler) Unforce(ids []record.PartitionID) {
 	}
 }
 
+// BeginChoice exempts partitions from preferred leader election until EndChoice. Hold alone comes too late: it needs the new leader
+// epoch, and a plan between the operator's election and that call would move the leadership straight back.
+func (d *Reconciler) BeginChoice(ids []record.PartitionID) {
+	for _, id := range ids {
+		d.choosing[id]++
+	}
+}
+
+// EndChoice undoes one BeginChoice. Call Hold first for the partitions whose election succeeded.
+func (d *Reconciler) EndChoice(ids []record.PartitionID) {
+	for _, id := range ids {
+		d.choosing[id]--
+		if d.choosing[id] <= 0 {
+			delete(d.choosing, id)
+		}
+	}
+}
+
 // Hold exempts a leader elected by an operator from preferred leader election for the rest of its epoch.
 func (d *Reconciler) Hold(p *metadata.Partition) { d.pinned[p.ID] = p.LeaderEpoch }
 

@@ -81,7 +81,9 @@ func checkMove(p *metadata.Partition, target int32, broker metadata.Brokers) err
 // preferred moves leadership to the preferred replica, if that is in sync and not demoted, and no operator chose otherwise. Under the
 // quorum rule it also waits until the current leader is stable.
 func (l *planner) preferred(p *metadata.Partition) {
-	if epoch, ok := l.pinned[p.ID]; ok && epoch == p.LeaderEpoch || l.isDemoted(p.Replicas[0]) {
+	epoch, pinned := l.pinned[p.ID]
+	operatorChose := pinned && epoch == p.LeaderEpoch || l.choosing[p.ID] > 0
+	if operatorChose || l.isDemoted(p.Replicas[0]) {
 		return
 	}
 	if p.Rule.ElectBy() == metadata.RuleQuorum {
@@ -242,7 +244,7 @@ func (d *Reconciler) pruneMoves(image *metadata.Image, now time.Time) {
 	})
 	maps.DeleteFunc(d.pinned, func(id record.PartitionID, epoch int32) bool {
 		p := image.Partition(id)
-		return p == nil || p.LeaderEpoch != epoch
+		return p == nil || p.LeaderEpoch > epoch // the image may be older than the election
 	})
 	maps.DeleteFunc(d.moveBackoff, func(id record.PartitionID, x moveBackoff) bool {
 		return image.Partition(id) == nil || now.Sub(x.until) >= moveBackoffMax

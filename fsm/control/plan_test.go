@@ -116,6 +116,21 @@ func TestMovesBackOnlyToReplicaInSyncUnderISRRule(t *testing.T) {
 	require.Equal(t, int32(1), w.partition().Leader)
 }
 
+func TestPlanDuringAnOperatorsElectionDoesNotUndoIt(t *testing.T) {
+	w := newPlanWorld(t, metadata.RecoverWaitAll, 1, 2)
+	ids := []record.PartitionID{w.id}
+	before := w.state.Image()
+	w.duties.BeginChoice(ids)
+	w.apply(&metadata.Elect{Elections: []metadata.Election{election(w.partition(), 2)}})
+	require.Empty(t, w.plan().preferredElections, "the election is applied, but the request has not ended")
+	w.duties.Hold(w.partition())
+	w.duties.EndChoice(ids)
+	w.duties.pruneMoves(before, w.now)
+	require.Empty(t, w.plan().preferredElections, "an image from before the election must not release the leader")
+	w.duties.ReleaseLeaders()
+	require.Len(t, w.plan().preferredElections, 1)
+}
+
 func TestOfflinePartitionWaitsForCompleteReplica(t *testing.T) {
 	w := newPlanWorld(t, metadata.RecoverWaitAll, 1, 2)
 	w.isr(1)

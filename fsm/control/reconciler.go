@@ -42,8 +42,9 @@ type Reconciler struct {
 	leaving       []int32               // the node that is being decommissioned, if any
 
 	// Operator requests.
-	forced map[record.PartitionID]int32 // an unclean election of this replica; NoNode: of any
-	pinned map[record.PartitionID]int32 // leader epochs of leaders elected by an operator
+	forced   map[record.PartitionID]int32 // an unclean election of this replica; NoNode: of any
+	pinned   map[record.PartitionID]int32 // leader epochs of leaders elected by an operator
+	choosing map[record.PartitionID]int   // requests in progress that name a leader
 
 	// Elections and transfers in progress.
 	flaps         map[record.PartitionID]flap
@@ -74,7 +75,7 @@ func NewReconciler(opt Options, now time.Time) *Reconciler {
 		reports: reports{}, wanted: map[int32]map[record.PartitionID]struct{}{},
 		full: map[int32]int64{}, drained: map[int32]int64{}, skewed: map[int32]int64{}, diskLatencies: map[int32]*diskLatency{},
 		probes: map[int32]probeReport{}, suspicions: map[int32]suspicion{}, failedFailovers: map[record.PartitionID]time.Time{},
-		forced: map[record.PartitionID]int32{}, pinned: map[record.PartitionID]int32{},
+		forced: map[record.PartitionID]int32{}, pinned: map[record.PartitionID]int32{}, choosing: map[record.PartitionID]int{},
 		flaps: map[record.PartitionID]flap{}, transfers: map[record.PartitionID]*Transfer{}, moves: map[record.PartitionID]*Move{},
 		moveBackoff: map[record.PartitionID]moveBackoff{}, restarting: map[record.PartitionID]time.Time{},
 		waiting: map[record.PartitionID]string{}, slow: map[record.PartitionID]pendingElection{},
