@@ -164,8 +164,9 @@ func (p *Processes) Refusal(id int) (logTail string, crashed bool) {
 
 // Crashed reports whether the last lines of a node's log show a crash.
 func Crashed(logTail string) bool {
-	for _, mark := range []string{"panic: ", "fatal error: ", "unexpected fault address", "SIGBUS", "SIGSEGV"} {
-		if strings.Contains(logTail, mark) {
+	// Go's runtime begins a line with "fatal error". A node that stops in order, as after an earlier disk fault, has it inside a log message.
+	for _, mark := range []string{"panic: ", "\nfatal error: ", "unexpected fault address", "SIGBUS", "SIGSEGV"} {
+		if strings.Contains("\n"+logTail, mark) {
 			return true
 		}
 	}

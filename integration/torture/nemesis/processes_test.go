@@ -59,3 +59,11 @@ func TestSettledWaitsForAWipedVoter(t *testing.T) {
 	v.Nodes[1].Voter = true
 	require.NoError(t, w.unsettled(v, []int{1, 2}))
 }
+
+func TestOrderlyStopIsNotACrash(t *testing.T) {
+	const stopped = `{"level":"ERROR","msg":"fatal error: this node stops"}` + "\n"
+	require.False(t, Crashed(stopped+"error: raft: start: failed to load any existing snapshots"))
+	require.True(t, Crashed(stopped+"fatal error: concurrent map writes"))
+	require.True(t, Crashed("fatal error: out of memory"))
+	require.True(t, Crashed(stopped+"panic: nil map"))
+}
