@@ -35,7 +35,7 @@ var errTooFewNodes = errors.New("too few nodes have joined")
 // All nodes try, and the controller lets one of them succeed. Clients must not get there first, because automatic creation would use
 // the default number of partitions. Delaying the client listeners is not enough: the inter-broker listener serves clients from the
 // start, and a topic may wait for other nodes for any time. So a topic is pending, and exempt from automatic creation on this node,
-// from before any listener opens until it exists or was refused for good.
+// from before any listener opens until it exists or was permanently refused.
 type declaredTopics struct {
 	topics  []configs.DeclaredTopic
 	next    atomic.Pointer[[]configs.DeclaredTopic] // the pending ones; run replaces the slice and never changes it

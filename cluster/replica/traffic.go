@@ -13,7 +13,7 @@ type Traffic struct {
 	In       int64                    // bytes that producers wrote
 	Out      int64                    // bytes that consumers read
 	Acks     partition.AckLatency     // without CompletedBy
-	// Longest is the longest wait that ended or goes on: for the leader, under the quorum rule and under the isr rule.
+	// Longest is the longest wait, ended or ongoing: for the leader, under the quorum rule and under the isr rule.
 	Longest [3]time.Duration
 }
 

@@ -37,7 +37,7 @@ func accountFor(dir string) (account, error) {
 	return account{uid: int(stat.Uid), gid: int(stat.Gid)}, nil
 }
 
-// become switches every thread of this process to the account, for good.
+// become switches every thread of this process to the account, permanently.
 func (a account) become() error {
 	if err := syscall.Setgroups(nil); err != nil {
 		return err

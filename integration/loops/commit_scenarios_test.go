@@ -187,7 +187,7 @@ func (w *witness) lost(kept keptRecords) (n int) {
 // scenarioOutcome is what a fault must do to a topic.
 type scenarioOutcome struct {
 	stalls  bool // for more than two seconds
-	stops   bool // for good
+	stops   bool // permanently
 	mayLose bool // it does if it acknowledges a record in the follower's short hiccup, which a busy machine can prevent
 	offline bool
 }

@@ -209,7 +209,7 @@ func (s *steadyCluster) pauseVictim(t *testing.T, p *steadyProducer) {
 	blamed, _ := got.MostStalling()
 	require.EqualValues(t, s.victim.ID, blamed)
 	if !s.busyMachine {
-		require.GreaterOrEqual(t, got.Waiting, 500.0, "the stall still goes on")
+		require.GreaterOrEqual(t, got.Waiting, 500.0, "the stall is ongoing")
 	}
 }
 

@@ -34,7 +34,7 @@ type SteadyPeriod struct {
 	LeaderChanges int64 `json:"leaderChanges"`
 }
 
-// SteadyRule is the latency under one rule, weighted by time. A wait that goes on counts as if it ended now.
+// SteadyRule is the latency under one rule, weighted by time. An ongoing wait counts as if it ended now.
 type SteadyRule struct {
 	Rule      string            `json:"rule"`            // leader, quorum or isr
 	Measured  float64           `json:"measuredSeconds"` // without idle time; if 0, there are no latencies

@@ -174,7 +174,7 @@ func (t *Tracker) Peek(now time.Time, r Replicas, sum *Stats) {
 	clone.Interrupt(now, r)
 }
 
-// Collect moves the measurements into sum, and reports whether the tracker is still active. A stall that goes on adds to the stalled and
+// Collect moves the measurements into sum, and reports whether the tracker is still active. An ongoing stall adds to the stalled and
 // the attributed time at once, but to the distribution only when it ends.
 func (t *Tracker) Collect(now time.Time, r Replicas, sum *Stats) (active bool) {
 	active = t.writing
