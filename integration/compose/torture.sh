@@ -45,6 +45,8 @@ assert r["verdict"] == "ok", "verdict " + r["verdict"]
 assert not r["faultsFailed"], "faults failed"
 assert len(coverage["ran"]) + len(coverage["notRun"]) == coverage["requested"], "a requested fault is not accounted for"
 # A run begins with one fault of each class. How far it gets depends on how long the faults wait for the cluster.
+missing = [c for c in ("process", "network", "disk", "membership") if not r["faultClasses"].get(c)]
+assert not missing or r["seconds"] < 110, "no faults of the classes " + ", ".join(missing)
 assert len(r["faultClasses"]) >= 2, "only faults of one class"
 assert all(evidence["happened"] != "unknown" for evidence in segments.values()), "the replicas were not read"
 P
