@@ -41,6 +41,6 @@ func TestProduceCreatesAMissingTopicOnlyOnRequest(t *testing.T) {
 	}
 	producers.Wait()
 	cordwood(t, node, "b\n", "produce", "t", "--create").succeeded(t)
-	require.Equal(t, "a\na\na\nb\n", cordwood(t, node, "", "consume", "t", "-n", "4", "-f", `%v\n`).succeeded(t))
+	require.Equal(t, "a\na\na\nb\n", cordwood(t, node, "", "consume", "t", "--exit", "-f", `%v\n`).succeeded(t))
 	require.Contains(t, cordwood(t, node, "a\n", "produce", "no/name", "--create").err, "INVALID_TOPIC_EXCEPTION")
 }

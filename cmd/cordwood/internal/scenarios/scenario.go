@@ -114,7 +114,7 @@ func All() []Scenario {
 			voters: 3, variants: threeReplicas, kill: []role{controller, spareVoter, secondFollower}},
 		{Name: "five-healthy", Description: "No fault: the cost of five replicas under quorum and of three under isr.",
 			voters: 5, variants: []variant{quorumOf5, isrOf3MinOne}},
-		{Name: "five-two-lost", Description: "The leader and a follower are lost for good, with their disks.",
+		{Name: "five-two-lost", Description: "The leader and a follower are lost permanently, with their disks.",
 			voters: 5, variants: []variant{quorumOf5, quorumOf3, isrOf3, isrOf3MinOne},
 			kill: []role{leader, firstFollower}, wipe: true, permanent: true},
 	}
