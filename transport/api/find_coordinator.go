@@ -8,6 +8,7 @@ import (
 	"slices"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -27,6 +28,9 @@ const (
 // internalTopicMillis bounds how long a FindCoordinator request waits for its internal topic to be created.
 const internalTopicMillis = 5000
 
+// coordinatorElectionTimeout bounds how long it waits for the election of a transaction coordinator.
+const coordinatorElectionTimeout = 3 * time.Second
+
 // handleFindCoordinator returns the coordinator of each key, creating its internal topic on first use. Share groups are not supported
 // yet; their errors must not be retriable, or clients would hang silently. Keys that Kafka rejects are rejected here too.
 //
@@ -37,6 +41,12 @@ func handleFindCoordinator(h *Handlers, _ context.Context, r *transport.Request)
 	req := r.Body.(*kmsg.FindCoordinatorRequest)
 	if req.CoordinatorType == keyTransaction && !h.transactionsEnabled() {
 		return body(h.coordinators(r, req, h.rejectTransactions(r)))
+	}
+	if h.electingTxnCoordinator(req) {
+		return wait(func(ctx context.Context) kmsg.Response {
+			h.awaitTxnCoordinator(ctx, req)
+			return h.coordinators(r, req, nil)
+		})
 	}
 	img := h.Metadata.Image()
 	route, supported := coordinatorRoutes[req.CoordinatorType]
@@ -56,13 +66,42 @@ func handleFindCoordinator(h *Handlers, _ context.Context, r *transport.Request)
 	})
 }
 
+// electingTxnCoordinator reports whether a quorum election is about to choose the coordinator of a requested transactional id.
+func (h *Handlers) electingTxnCoordinator(req *kmsg.FindCoordinatorRequest) bool {
+	if req.CoordinatorType != keyTransaction {
+		return false
+	}
+	img := h.Metadata.Image()
+	alive := func(id int32) bool { return img.Broker(id).Alive() }
+	return slices.ContainsFunc(coordinatorKeys(req), func(key string) bool {
+		p := coordinatorRoutes[keyTransaction].partition(img, key)
+		return p != nil && p.Leader == metadata.NoNode && p.Rule.ElectBy() == metadata.RuleQuorum && p.Majorities(alive)
+	})
+}
+
+// awaitTxnCoordinator waits a bounded time for that election. Under the quorum rule even a planned transfer leaves a partition without
+// a leader for a moment, which never happens in Kafka. franz-go fails its transaction on COORDINATOR_NOT_AVAILABLE if it was looking
+// for the coordinator to send AddPartitionsToTxn.
+func (h *Handlers) awaitTxnCoordinator(ctx context.Context, req *kmsg.FindCoordinatorRequest) {
+	ctx, cancel := context.WithTimeout(ctx, coordinatorElectionTimeout)
+	defer cancel()
+	for backoff := minBackoff; h.electingTxnCoordinator(req); backoff = min(2*backoff, maxBackoff) {
+		if !sleep(ctx, backoff) {
+			return
+		}
+	}
+}
+
+func coordinatorKeys(req *kmsg.FindCoordinatorRequest) []string {
+	if req.Version < 4 {
+		return []string{req.CoordinatorKey}
+	}
+	return req.CoordinatorKeys
+}
+
 // mayFindSome reports whether a client may find the coordinator of any requested key.
 func (h *Handlers) mayFindSome(r *transport.Request, req *kmsg.FindCoordinatorRequest, resource kmsg.ACLResourceType) bool {
-	keys := req.CoordinatorKeys
-	if req.Version < 4 {
-		keys = []string{req.CoordinatorKey}
-	}
-	return slices.ContainsFunc(keys, func(key string) bool { return h.authorizeNoAudit(r, toDescribe, resource, key) })
+	return slices.ContainsFunc(coordinatorKeys(req), func(key string) bool { return h.authorizeNoAudit(r, toDescribe, resource, key) })
 }
 
 // createInternal creates an internal topic and waits until its leaders are serving, or ctx ends. It runs on the controller.
