@@ -118,7 +118,13 @@ func (d *declaredTopics) settle(ctx context.Context, t configs.DeclaredTopic) bo
 	case err == nil:
 		d.log.Info("created a topic of topics.create", "topic", t.Name)
 		return true
-	case ctx.Err() != nil, errors.Is(err, kerr.TopicAlreadyExists): // the next attempt compares it
+	case errors.Is(err, kerr.TopicAlreadyExists):
+		// Another node was faster. A second attempt would create the topic again if a client has deleted it meanwhile.
+		if existing := d.image().Topic(t.Name); existing != nil {
+			d.compare(t, existing)
+		}
+		return true
+	case ctx.Err() != nil:
 		return false
 	case !d.mayRecover(err):
 		d.log.Error("cannot create a topic of topics.create: correct its entry and restart", "topic", t.Name, "err", err)
