@@ -34,6 +34,7 @@ type tortureOptions struct {
 	html      string
 	keep      bool
 	secured   bool
+	roundTrip time.Duration
 
 	transactions  bool
 	followerReads bool
@@ -48,6 +49,7 @@ const (
 	tortureMaxNodes     = 9
 	tortureMaxTime      = 24 * time.Hour
 	tortureMaxProcesses = 256
+	tortureMaxRoundTrip = time.Second
 )
 
 func newTortureCommand(a *app) *cobra.Command {
@@ -103,6 +105,7 @@ func newTortureCommand(a *app) *cobra.Command {
 	f.BoolVar(&o.secured, "secured", false, "Let clients use TLS and SASL; certificates and the password change every few seconds")
 	f.BoolVar(&o.transactions, "transactions", false, "Use transactions of both protocol versions, with delayed Produce and EndTxn requests")
 	f.BoolVar(&o.followerReads, "follower-reads", false, "Give nodes and consumers racks, so that consumers fetch from followers")
+	f.DurationVar(&o.roundTrip, "round-trip", 0, "Constant round-trip time between the nodes, such as 70ms; faults apply on top of it")
 	f.BoolVar(&o.keep, "keep", false, "Keep the nodes' directories even if the run passes; with --bootstrap, keep the topics")
 	f.StringSliceVar(&o.bootstrap, "bootstrap", nil, "Test this running cluster; the -cmd flags decide which faults are possible")
 	f.StringVar(&o.compose, "compose", "", "Start the cluster of this compose file in containers of its own; its images must exist")
@@ -153,6 +156,9 @@ func (o *tortureOptions) check() error {
 	case o.rate < 0:
 		return usage("--rate must not be negative")
 	}
+	if err := o.checkRoundTrip(); err != nil {
+		return err
+	}
 	if err := workload.CheckClient(o.client); err != nil {
 		return usage("--client " + o.client + ": " + err.Error())
 	}
@@ -160,6 +166,16 @@ func (o *tortureOptions) check() error {
 		var b [8]byte
 		_, _ = rand.Read(b[:]) // never fails
 		o.seed = binary.BigEndian.Uint64(b[:]) >> 1
+	}
+	return nil
+}
+
+func (o *tortureOptions) checkRoundTrip() error {
+	switch {
+	case o.roundTrip < 0 || o.roundTrip > tortureMaxRoundTrip:
+		return usage("--round-trip must be from 0 to 1s")
+	case o.roundTrip > 0 && (len(o.bootstrap) > 0 || o.compose != ""):
+		return usage("--round-trip is for local nodes; with --bootstrap or --compose, torture cannot delay their traffic")
 	}
 	return nil
 }
@@ -177,6 +193,9 @@ func (o *tortureOptions) flags() []string {
 		where, fmt.Sprintf("--duration=%s", o.duration), "--faults=" + strings.Join(o.faults, ","),
 		fmt.Sprintf("--period=%s", o.period), fmt.Sprintf("--recovery=%s", o.recovery), fmt.Sprintf("--seed=%d", o.seed),
 		fmt.Sprintf("--clients=%d", o.processes), fmt.Sprintf("--rate=%g", o.rate),
+	}
+	if o.roundTrip > 0 {
+		out = append(out, fmt.Sprintf("--round-trip=%s", o.roundTrip))
 	}
 	if o.transactions {
 		out = append(out, "--transactions")

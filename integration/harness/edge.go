@@ -7,6 +7,8 @@ import (
 
 // edge controls and counts what one node sends to another.
 type edge struct {
+	latency time.Duration // of the link without faults
+
 	mu       sync.Mutex // guards all below
 	policy   Policy
 	changed  chan struct{} // closed at the next change of the policy
@@ -44,7 +46,7 @@ func (x *edge) due(n int, chance float64) time.Time {
 	now := time.Now()
 	p := x.policy
 	if p.Delay == 0 && p.Jitter == 0 && p.Rate == 0 {
-		return now
+		return now.Add(x.latency)
 	}
 	x.counts.Changed += int64(n)
 	at := now.Add(p.Delay + time.Duration(chance*float64(p.Jitter)))
@@ -57,7 +59,17 @@ func (x *edge) due(n int, chance float64) time.Time {
 			at = x.nextSend
 		}
 	}
-	return at
+	return at.Add(x.latency)
+}
+
+// queueLimit returns how many bytes one direction of a connection may hold.
+func (x *edge) queueLimit() int {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.policy.Rate > 0 {
+		return maxRateLimitedBytes
+	}
+	return maxQueuedBytes
 }
 
 // dropsDatagram reports whether a datagram that arrived now is dropped. chance is a random number from 0 to 1.

@@ -38,6 +38,9 @@ type Edges struct {
 // EdgeOptions configure Edges.
 type EdgeOptions struct {
 	Seed uint64 // for losses and jitter
+	// RoundTrip is the constant round-trip time between any two nodes, half of it in each direction. A new connection takes one round
+	// trip more, for its handshake. It is no fault: a Policy applies on top of it, and Mend and Heal keep it.
+	RoundTrip time.Duration
 	// Source returns the node that sent a connection or datagram from an address to a proxy. Traffic from no node is refused. New
 	// sets it if it is nil.
 	Source func(network string, from, proxy netip.AddrPort) (node int, ok bool)
@@ -121,7 +124,11 @@ func (e *Edges) edge(from, to int) *edge {
 	defer e.mu.Unlock()
 	k := [2]int{from, to}
 	if e.edges[k] == nil {
-		e.edges[k] = &edge{changed: make(chan struct{})}
+		x := &edge{changed: make(chan struct{})}
+		if from != to {
+			x.latency = e.opt.RoundTrip / 2
+		}
+		e.edges[k] = x
 	}
 	return e.edges[k]
 }

@@ -30,8 +30,13 @@ type world struct {
 
 func newWorld(t *testing.T) *world {
 	t.Helper()
+	return newDistantWorld(t, 0)
+}
+
+func newDistantWorld(t *testing.T, roundTrip time.Duration) *world {
+	t.Helper()
 	w := &world{conns: make(chan net.Conn, 10)}
-	w.edges = NewEdges(EdgeOptions{Seed: 1, Source: func(string, netip.AddrPort, netip.AddrPort) (int, bool) {
+	w.edges = NewEdges(EdgeOptions{Seed: 1, RoundTrip: roundTrip, Source: func(string, netip.AddrPort, netip.AddrPort) (int, bool) {
 		return 1, !w.unknown.Load()
 	}})
 	l, err := net.Listen("tcp", "127.0.0.1:0")
@@ -209,7 +214,7 @@ func TestHeldDataIsBounded(t *testing.T) {
 	w := newWorld(t)
 	c := w.dial(t)
 	require.NoError(t, w.edges.Cut(1, 2))
-	all := bytes.Repeat([]byte("0123456789abcdef"), 32<<20/16)
+	all := bytes.Repeat([]byte("0123456789abcdef"), 4*maxQueuedBytes/16)
 	sent := make(chan error, 1)
 	go func() {
 		_, err := c.Write(all)
@@ -220,7 +225,7 @@ func TestHeldDataIsBounded(t *testing.T) {
 		"one chunk may overfill the queue, one waits for capacity, one is being written")
 	select {
 	case err := <-sent:
-		t.Fatalf("32 MiB were accepted: %v", err)
+		t.Fatalf("all bytes were accepted: %v", err)
 	default:
 	}
 	w.edges.Heal()
@@ -247,6 +252,28 @@ func TestDelayAddsUpAndKeepsTheOrder(t *testing.T) {
 	}
 	require.GreaterOrEqual(t, time.Since(began), 2*delayedChunk)
 	reached(t, "all are counted", func() bool { return w.state(1, 2).Changed == 200 })
+}
+
+func TestRoundTripAddsToFaultsAndSurvivesHealing(t *testing.T) {
+	const roundTrip, fault = 40 * time.Millisecond, 30 * time.Millisecond
+	w := newDistantWorld(t, roundTrip)
+	echo := func(c net.Conn) time.Duration {
+		began := time.Now()
+		say(t, c, "x")
+		hear(t, c, "x")
+		return time.Since(began)
+	}
+	dialed := time.Now()
+	c := w.dial(t)
+	echo(c)
+	require.GreaterOrEqual(t, time.Since(dialed), 2*roundTrip, "the handshake and the echo")
+	require.Zero(t, w.state(1, 2).Changed, "the round trip is no fault")
+
+	require.NoError(t, w.edges.Delay(1, 2, fault, 0))
+	require.GreaterOrEqual(t, echo(c), roundTrip+fault)
+	w.edges.Heal()
+	require.GreaterOrEqual(t, echo(c), roundTrip)
+	require.Zero(t, w.edges.edge(2, 2).latency, "a node is not far from itself")
 }
 
 func TestRateLimitsAllConnectionsTogether(t *testing.T) {

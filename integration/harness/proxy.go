@@ -70,6 +70,9 @@ func (r *proxy) forwardConn(in *net.TCPConn) {
 	defer r.forget(in)
 	forward, reverse := r.e.edge(from, r.node), r.e.edge(r.node, from)
 	forward.count(func(s *EdgeState) { s.Conns++ })
+	if !sleepUntil(time.Now().Add(forward.latency+reverse.latency), r.e.done) { // the TCP handshake
+		return
+	}
 	out := &stream{e: r.e, edge: forward, reverse: reverse, gate: gate, from: in, q: newQueue()}
 	var streams sync.WaitGroup
 	streams.Go(out.read)
@@ -131,7 +134,7 @@ func (w *stream) read() {
 		n, err := w.from.Read(b)
 		if n > 0 {
 			w.edge.count(func(s *EdgeState) { s.Held += int64(n) })
-			if !w.q.put(delayedChunk{w.edge.due(n, w.e.chance()), bytes.Clone(b[:n])}, w.e.done) {
+			if !w.q.put(delayedChunk{w.edge.due(n, w.e.chance()), bytes.Clone(b[:n])}, w.edge.queueLimit(), w.e.done) {
 				w.edge.count(func(s *EdgeState) { s.Held -= int64(n) })
 				return
 			}
@@ -207,7 +210,7 @@ func (r *proxy) forwardDatagrams() {
 			r.flows[from] = q
 			writers.Go(func() { r.send(q, x) })
 		}
-		if !q.offer(delayedChunk{x.due(n, r.e.chance()), bytes.Clone(b[:n])}) {
+		if !q.offer(delayedChunk{x.due(n, r.e.chance()), bytes.Clone(b[:n])}, x.queueLimit()) {
 			x.count(func(s *EdgeState) { s.Dropped++ })
 		}
 	}

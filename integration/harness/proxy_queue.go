@@ -5,9 +5,14 @@ import (
 	"time"
 )
 
-// maxQueuedBytes bounds the bytes that a queue holds: for one direction of a connection, or for the datagrams from one node to one address.
+// Limits of the bytes that a queue holds: for one direction of a connection, or for the datagrams from one node to one address.
 // More data of a connection waits in the sender's kernel; more datagrams are dropped.
-const maxQueuedBytes = 1 << 20
+const (
+	// maxQueuedBytes is large, because a delayed connection carries at most this much per one-way delay.
+	maxQueuedBytes = 16 << 20
+	// maxRateLimitedBytes is small, because every queued byte also delays the other connections that share the rate.
+	maxRateLimitedBytes = 1 << 20
+)
 
 // delayedChunk is data with the time at which it is forwarded.
 type delayedChunk struct {
@@ -38,10 +43,10 @@ func notify(c chan struct{}) {
 	}
 }
 
-// offer appends l unless the queue is full.
-func (q *queue) offer(l delayedChunk) bool {
+// offer appends l unless the queue holds limit bytes or more.
+func (q *queue) offer(l delayedChunk, limit int) bool {
 	q.mu.Lock()
-	if q.bytes >= maxQueuedBytes {
+	if q.bytes >= limit {
 		q.mu.Unlock()
 		return false
 	}
@@ -53,8 +58,8 @@ func (q *queue) offer(l delayedChunk) bool {
 }
 
 // put waits for capacity and appends l. It returns false if done is closed or the queue is killed first.
-func (q *queue) put(l delayedChunk, done <-chan struct{}) bool {
-	for !q.offer(l) {
+func (q *queue) put(l delayedChunk, limit int, done <-chan struct{}) bool {
+	for !q.offer(l, limit) {
 		select {
 		case <-q.notFull:
 		case <-q.dead:

@@ -22,6 +22,8 @@ type ProcessOptions struct {
 	Secured bool
 	// FollowerReads gives the nodes racks, and lets followers serve consumers.
 	FollowerReads bool
+	// RoundTrip is the constant round-trip time between any two nodes. Faults apply on top of it.
+	RoundTrip time.Duration
 }
 
 // Session is the session timeout of a cluster that torture starts: half of the default, so that more elections fit in a run.
@@ -42,7 +44,7 @@ var _ Place = (*Processes)(nil)
 // NewProcesses writes the nodes' configurations and starts nothing.
 func NewProcesses(opt ProcessOptions) (*Processes, error) {
 	o := harness.Options{
-		Binary: opt.Binary, Nodes: opt.Nodes, Dir: opt.Dir, Edges: &harness.EdgeOptions{Seed: opt.Seed},
+		Binary: opt.Binary, Nodes: opt.Nodes, Dir: opt.Dir, Edges: &harness.EdgeOptions{Seed: opt.Seed, RoundTrip: opt.RoundTrip},
 		ClusterSettings: []string{fmt.Sprintf("session_timeout: %s", Session)},
 		RaftSettings:    []string{"snapshot_threshold: 32", "snapshot_interval: 5s"}, // so that a run makes snapshots
 		Settings:        "storage: { compaction_interval: 500ms, retention_check_interval: 500ms }",

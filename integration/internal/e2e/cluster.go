@@ -151,6 +151,16 @@ func (c *Cluster) keepArtifacts() {
 	c.t.Logf("logs, metrics and goroutines are in %s", dir)
 }
 
+// WithRoundTrip configures nodes with a constant round-trip time between any two of them. Clients are not delayed. It skips the test
+// on a system without inter-node proxies.
+func WithRoundTrip(t *testing.T, roundTrip time.Duration) harness.Options {
+	t.Helper()
+	if !harness.HasEdges() {
+		t.Skip("the proxies between nodes need Linux")
+	}
+	return harness.Options{Edges: &harness.EdgeOptions{RoundTrip: roundTrip}}
+}
+
 // WithSASL configures nodes that enforce ACLs. The listener "login" requires SASL; clients of the default listener are super users.
 func WithSASL(t *testing.T) harness.Options {
 	t.Helper()
