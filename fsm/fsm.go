@@ -20,6 +20,8 @@ type Options struct {
 	Publish func(*metadata.Image, metadata.Delta)
 	// Fatal is called at most once, when an entry cannot be applied. The node must stop and show the error.
 	Fatal func(error)
+	// Progress is called during Apply and ApplyBatch, for every command and for every partition that one changes. It may be nil.
+	Progress func()
 }
 
 // FSM is raft's view of the metadata. raft calls Apply, ApplyBatch, Snapshot and Restore from one goroutine. Image is safe
@@ -76,7 +78,7 @@ func (f *FSM) step(l *raft.Log) metadata.Result {
 	if f.stopped == nil {
 		cmd, err := metadata.DecodeCommand(l.Data)
 		if err == nil {
-			return f.state.Step(l.Index, cmd)
+			return f.state.StepWithProgress(l.Index, cmd, f.opts.Progress)
 		}
 		f.stop(fmt.Errorf("metadata log: entry %d: %w", l.Index, err))
 	}

@@ -74,7 +74,7 @@ func New(opt Options) (*Controller, error) {
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.auth = newAuthenticator(&c.opt)
 	c.pendingFutures.stopping = c.ctx.Done()
-	c.machine = &machine{FSM: fsm.New(fsm.Options{Publish: c.publish, Fatal: c.die})}
+	c.machine = newMachine(fsm.Options{Publish: c.publish, Fatal: c.die}, time.Now)
 	c.metrics = newMetrics(c)
 	if opt.Registerer != nil {
 		if err := c.metrics.register(opt.Registerer); err != nil {

@@ -171,13 +171,14 @@ func (c *Controller) stuck(now time.Time) error {
 	if c.node.raft.State() != raft.Leader {
 		transfer = 0
 	}
-	return checkStalls(c.node.store.Stalled(now), c.machine.busy(now), transfer, c.opt.StallLimit)
+	return checkStalls(c.node.store.Stalled(now), c.machine.stalled(now), transfer, c.opt.StallLimit)
 }
 
-// checkStalls compares the times that one store write, one apply and one leadership transfer have taken with the limit.
+// checkStalls compares the limit with the duration of a store write and of a leadership transfer, and with an apply's time without
+// progress.
 func checkStalls(write, apply, transfer, limit time.Duration) error {
 	if apply > limit {
-		return fmt.Errorf("metadata: applying one batch has taken %s so far", apply.Round(time.Second))
+		return fmt.Errorf("metadata: applying a batch has made no progress for %s", apply.Round(time.Second))
 	}
 	if write > limit {
 		return fmt.Errorf("raft store: a write has taken %s so far: the disk hangs", write.Round(time.Second))

@@ -9,35 +9,38 @@ import (
 	"cordwood/fsm"
 )
 
-// machine is the state machine with the start time of the apply that is running, for the watchdog. Restore is not watched:
-// a large snapshot over a slow link takes its time.
+// machine is the state machine with the time at which the running apply last made progress, for the watchdog. The duration of an apply
+// says nothing: a starved node needs many seconds for a batch that changes every partition. Restore is not watched: a large snapshot
+// over a slow link takes its time.
 type machine struct {
 	*fsm.FSM
-	since atomic.Pointer[time.Time] // nil: idle
+	now        func() time.Time
+	progressAt atomic.Pointer[time.Time] // nil: idle
 }
 
-func (m *machine) begin() (end func()) {
-	now := time.Now()
-	m.since.Store(&now)
-	return func() { m.since.Store(nil) }
+func newMachine(opt fsm.Options, now func() time.Time) *machine {
+	m := &machine{now: now}
+	opt.Progress = m.progressed
+	m.FSM = fsm.New(opt)
+	return m
 }
 
-// busy returns how long the running apply has taken so far, 0 when idle.
-func (m *machine) busy(now time.Time) time.Duration {
-	if t := m.since.Load(); t != nil {
+func (m *machine) progressed() { m.progressAt.Store(new(m.now())) }
+
+// stalled returns for how long the running apply has made no progress, 0 when idle.
+func (m *machine) stalled(now time.Time) time.Duration {
+	if t := m.progressAt.Load(); t != nil {
 		return now.Sub(*t)
 	}
 	return 0
 }
 
 // Apply implements raft.FSM.
-func (m *machine) Apply(l *raft.Log) any {
-	defer m.begin()()
-	return m.FSM.Apply(l)
-}
+func (m *machine) Apply(l *raft.Log) any { return m.ApplyBatch([]*raft.Log{l})[0] }
 
 // ApplyBatch implements raft.BatchingFSM.
 func (m *machine) ApplyBatch(l []*raft.Log) []any {
-	defer m.begin()()
+	m.progressed()
+	defer m.progressAt.Store(nil)
 	return m.FSM.ApplyBatch(l)
 }

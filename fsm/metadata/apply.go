@@ -16,6 +16,22 @@ func (s *State) Step(index uint64, cmd Command) Result {
 	return r
 }
 
+// StepWithProgress is Step that calls progress for every partition that it creates, changes or deletes, and once at the end. One
+// command may change every partition of the cluster, so only this distinguishes a slow command from one that hangs.
+func (s *State) StepWithProgress(index uint64, cmd Command, progress func()) Result {
+	s.progress = progress
+	r := s.Step(index, cmd)
+	s.reportProgress()
+	s.progress = nil
+	return r
+}
+
+func (s *State) reportProgress() {
+	if s.progress != nil {
+		s.progress()
+	}
+}
+
 func (s *State) dispatch(index uint64, cmd Command) Result {
 	if err := CheckLevel(s.head.level, commandKinds[cmd.Kind()].level); err != nil {
 		return Result{Err: err}

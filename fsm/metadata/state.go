@@ -22,6 +22,8 @@ type State struct {
 
 	published *Image
 	pending   pending
+
+	progress func() // nil except during StepWithProgress
 }
 
 // pending is what changed since the last image was published.
@@ -142,6 +144,7 @@ func (s *State) mutableTopic(id record.TopicID) *Topic {
 
 // putPartition stores the next record of a partition, which is never written to again, and updates the indexes.
 func (s *State) putPartition(p *Partition) {
+	s.reportProgress()
 	t := s.mutableTopic(p.ID.Topic)
 	old := t.Partitions[p.ID.Partition]
 	t.Partitions[p.ID.Partition] = p
@@ -166,6 +169,7 @@ func (s *State) putPartition(p *Partition) {
 
 // indexPartition puts a new partition into the indexes.
 func (s *State) indexPartition(p *Partition) {
+	s.reportProgress()
 	k := partitionKey(p.ID)
 	s.host(k, p.Members)
 	if p.Leader == NoNode {
@@ -177,6 +181,7 @@ func (s *State) indexPartition(p *Partition) {
 }
 
 func (s *State) unindexPartition(p *Partition) {
+	s.reportProgress()
 	k := partitionKey(p.ID)
 	s.unhost(k, p.Members)
 	s.head.leaderless.Delete(k)
