@@ -33,6 +33,9 @@ type Options struct {
 	Listeners map[string]string
 	// Edges puts proxies between the nodes, which can cut, delay and lose traffic. It needs Linux. Nil: no proxies.
 	Edges *EdgeOptions
+	// InternalProxy starts the caller's own proxy in front of a node's inter-broker listener, and returns the address that the node
+	// advertises instead. It excludes Edges. May be nil.
+	InternalProxy func(target string) (address string, err error)
 	// Host returns the address that a node binds and advertises. Nil: 127.0.0.1 for all.
 	Host func(node int) string
 	// Rack returns a node's node.rack. Nil: none.
@@ -120,6 +123,18 @@ func New(opt Options) (*Cluster, error) {
 // configureAll starts the proxies and writes the configurations of all nodes.
 func (c *Cluster) configureAll(opt Options) error {
 	proxies := map[string]string{} // proxy by the address that it forwards to
+	if opt.InternalProxy != nil {
+		if opt.Edges != nil {
+			return errors.New("the options InternalProxy and Edges exclude each other")
+		}
+		for _, n := range c.Nodes {
+			proxy, err := opt.InternalProxy(n.Internal)
+			if err != nil {
+				return err
+			}
+			proxies[n.Internal] = proxy
+		}
+	}
 	if opt.Edges != nil {
 		if !HasEdges() {
 			return errNoSockets

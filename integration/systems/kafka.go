@@ -23,17 +23,20 @@ type Kafka struct {
 	Nodes       int    // 1 or 3; default 3
 	Heap        string // of each node, as for java -Xmx; default 1g
 	JavaOptions string // more options for the JVM; may be empty
+	Proxy       Proxy  // adds an inter-broker listener behind it; may be nil
 
 	reserve sync.Once
 	port    int // of node 1
 	portErr error
+	proxies string // the addresses that Proxy returned, separated by spaces
 	started bool
 	down    int32 // killed node, or 0
 }
 
 const (
-	// kafka.sh puts the nodes' ports portStep apart. A node uses three in a row: for clients, its controller and TLS.
-	portStep, portsPerNode, tlsOffset = 10, 3, 2
+	// kafka.sh puts the nodes' ports portStep apart. A node uses four in a row: for clients, its controller, TLS and other brokers.
+	portStep, portsPerNode    = 10, 4
+	tlsOffset, internalOffset = 2, 3
 
 	stopLimit = 2 * time.Minute
 )
@@ -66,6 +69,7 @@ func reservePorts(nodes int) (first int, err error) {
 func (k *Kafka) output(ctx context.Context, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, k.Script, args...)
 	cmd.Env = append(os.Environ(), "HEAP="+cmp.Or(k.Heap, "1g"), "KEYSTORE="+k.KeyStore, "EXTRA="+k.Properties+"\n"+os.Getenv("EXTRA"))
+	cmd.Env = append(cmd.Env, "INTERNAL_ADVERTISED="+k.proxies)
 	if k.JavaOptions != "" {
 		cmd.Env = append(cmd.Env, "JAVA_TOOL_OPTIONS="+k.JavaOptions)
 	}
@@ -97,14 +101,34 @@ func (k *Kafka) Start(ctx context.Context) (time.Duration, error) {
 		return 0, err
 	}
 	for i := range k.nodes() {
-		if port := first + portStep*i; !harness.PortsFree(port, port+1, port+2) {
-			return 0, fmt.Errorf("one of the ports %d to %d is in use, perhaps by another Kafka", port, port+2)
+		if port := first + portStep*i; !harness.PortsFree(port, port+1, port+2, port+3) {
+			return 0, fmt.Errorf("one of the ports %d to %d is in use, perhaps by another Kafka", port, port+3)
 		}
+	}
+	if err := k.startProxies(); err != nil {
+		return 0, err
 	}
 	began := time.Now()
 	k.started = true
 	err = k.run(ctx, "start", k.Dir, strconv.Itoa(k.nodes()), strconv.Itoa(first))
 	return time.Since(began), err
+}
+
+// startProxies does nothing at a restart, so that the advertised addresses stay the same.
+func (k *Kafka) startProxies() error {
+	if k.Proxy == nil || k.proxies != "" {
+		return nil
+	}
+	var proxies []string
+	for _, target := range k.addresses(internalOffset) {
+		address, err := k.Proxy.Route(target)
+		if err != nil {
+			return err
+		}
+		proxies = append(proxies, address)
+	}
+	k.proxies = strings.Join(proxies, " ")
+	return nil
 }
 
 // Seeds implements System.

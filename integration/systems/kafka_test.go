@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -36,6 +37,33 @@ func TestKafkaCallsTheScriptWithItsOptions(t *testing.T) {
 400m node start dir 1
 400m stop dir
 `, k.port), string(calls))
+}
+
+// namingProxy forwards nothing. Its addresses name their targets.
+type namingProxy struct{}
+
+func (namingProxy) Route(target string) (string, error) { return "to-" + target, nil }
+
+func TestKafkaAdvertisesItsProxies(t *testing.T) {
+	k := &Kafka{Script: script(t, `echo "$INTERNAL_ADVERTISED" >"$0.advertised"`), Proxy: namingProxy{}}
+	_, err := k.Start(t.Context())
+	require.NoError(t, err)
+	advertised, err := os.ReadFile(k.Script + ".advertised")
+	require.NoError(t, err)
+	require.Equal(t, fmt.Sprintf("to-127.0.0.1:%d to-127.0.0.1:%d to-127.0.0.1:%d\n", k.port+3, k.port+13, k.port+23), string(advertised))
+}
+
+func TestCordwoodAdvertisesItsProxyOnTheInterBrokerListenerOnly(t *testing.T) {
+	o := &Cordwood{Binary: script(t, "exit 1"), Dir: t.TempDir(), Proxy: namingProxy{}}
+	_, err := o.Start(t.Context())
+	require.ErrorContains(t, err, "ended before it was ready")
+	require.NoError(t, o.Stop())
+	for _, n := range o.Nodes() {
+		config, err := os.ReadFile(n.ConfigFile())
+		require.NoError(t, err)
+		require.Contains(t, string(config), fmt.Sprintf("internal: { bind: %q, advertise: %q }", n.Internal, "to-"+n.Internal))
+		require.Equal(t, 1, strings.Count(string(config), `"to-`))
+	}
 }
 
 func TestKafkaClustersShareNoPort(t *testing.T) {

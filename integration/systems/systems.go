@@ -22,11 +22,18 @@ type System interface {
 	Stop() error
 }
 
+// Proxy carries the traffic of the inter-broker listeners. Clients and the controller quorum bypass it.
+type Proxy interface {
+	// Route starts to forward connections to target, and returns the address at which it accepts them.
+	Route(target string) (address string, err error)
+}
+
 // Cordwood is configured as for users.
 type Cordwood struct {
 	Binary, Dir string
 	KeyStore    string // PEM file with a key and its certificate, which adds a TLS listener for clients; may be empty
 	Pprof       bool   // serve /debug/pprof
+	Proxy       Proxy  // may be nil
 	cluster     *harness.Cluster
 }
 
@@ -35,6 +42,9 @@ func (o *Cordwood) Start(ctx context.Context) (time.Duration, error) {
 	opt := harness.Options{Binary: o.Binary, Nodes: 3, Dir: o.Dir, Production: true, Pprof: o.Pprof}
 	if o.KeyStore != "" {
 		opt.Listeners = map[string]string{"tls": fmt.Sprintf("tls: { cert_file: %q, key_file: %q }", o.KeyStore, o.KeyStore)}
+	}
+	if o.Proxy != nil {
+		opt.InternalProxy = o.Proxy.Route
 	}
 	c, err := harness.New(opt)
 	if err != nil {
