@@ -19,10 +19,11 @@ type result struct {
 	trial
 	p50, p99, p999 time.Duration
 	curve          []time.Duration // latency at each curveQuantile
-	achieved       float64         // records/s
-	cpu            time.Duration   // of the three brokers
-	utilisation    float64         // of all cores by all processes, 0 to 1
-	replay         load.Result     // zero without a backlog
+	records        int
+	achieved       float64       // records/s
+	cpu            time.Duration // of the three brokers
+	utilisation    float64       // of all cores by all processes, 0 to 1
+	replay         load.Result   // zero without a backlog
 }
 
 // setLatencies sorts its argument. It keeps only quantiles, or the client's heap would grow from trial to trial.

@@ -4,7 +4,8 @@
 //
 // contender.round measures one of the two in one round. What it needs of a cluster is systems.System.
 //
-// The fixed-rate workloads (workloads.go) follow on clusters of their own, and have a table of their own; see fixed_rate.go.
+// The fixed-rate workloads (workloads.go) follow on clusters of their own, and have a table of their own; see fixed_rate.go. Two more
+// benchmarks run only on request: -distance (distance.go) and -highest-rate (highest_rate.go).
 package main
 
 import (
@@ -17,7 +18,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
-	"slices"
+	"runtime/debug"
 	"syscall"
 	"text/tabwriter"
 	"time"
@@ -40,6 +41,9 @@ type options struct {
 
 	fixedRateOnly bool
 	fixedRate     fixedRateOptions
+
+	distanceOnly, highestRateOnly bool
+	distance                      distanceOptions
 }
 
 func main() {
@@ -59,13 +63,20 @@ func main() {
 	flag.BoolVar(&opt.txnOnly, "transactions", false, "only measure the synchronous producer and transactions")
 	flag.BoolVar(&opt.cold, "cold", false, "do not fill the page cache first")
 	flag.BoolVar(&opt.fixedRateOnly, "fixed-rate", false, "only measure the fixed-rate workloads")
+	flag.BoolVar(&opt.distanceOnly, "distance", false, "only measure replication between nodes that are far apart")
+	flag.BoolVar(&opt.highestRateOnly, "highest-rate", false, "only search for the highest rate with an end-to-end p99 under 100 ms")
 	opt.fixedRate.register(flag.CommandLine)
+	opt.distance.register(flag.CommandLine)
 	flag.Parse()
 	opt.bytes = *mb * 1e6
 	if *short {
 		opt.bytes, opt.count, opt.warmup, opt.rounds, opt.cold = 64e6, 1000, 1000, 2, true
 		opt.txnWarmup, opt.txnSample, opt.openTxns = time.Second, time.Second/2, 500
 		opt.fixedRate.shorten()
+	}
+	if err := opt.applyMode(flag.CommandLine); err != nil {
+		fmt.Fprintln(os.Stderr, "peers:", err)
+		os.Exit(2)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
 	var err error
@@ -98,12 +109,20 @@ func run(ctx context.Context, opt options) error {
 	if err := opt.checkPaths(); err != nil {
 		return err
 	}
-	if !opt.fixedRateOnly {
+	benchmark := fixedRate
+	switch {
+	case opt.distanceOnly:
+		benchmark = distance
+	case opt.highestRateOnly:
+		benchmark = highestRate
+	case !opt.fixedRateOnly:
 		if err := inTempDir(opt, func(opt options) error { return compare(ctx, opt) }); err != nil || opt.latencyOnly || opt.txnOnly {
 			return err
 		}
 	}
-	return inTempDir(opt, func(opt options) error { return fixedRate(ctx, opt, plan) })
+	// With its small heap the client would collect garbage many times a second, on the cores that it shares with the brokers.
+	defer debug.SetGCPercent(debug.SetGCPercent(400))
+	return inTempDir(opt, func(opt options) error { return benchmark(ctx, opt, plan) })
 }
 
 // checkPaths finds a mistyped path at once, instead of minutes into the run.
@@ -285,8 +304,7 @@ func (c *contender) median(what int) (v float64, ok bool) {
 	if len(c.values[what]) == 0 {
 		return 0, false
 	}
-	s := slices.Sorted(slices.Values(c.values[what]))
-	return s[len(s)/2], true
+	return median(c.values[what]), true
 }
 
 func (c *contender) start(ctx context.Context) error {

@@ -9,13 +9,9 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-func TestPlotHasPanelPerScenarioAndCurvePerResult(t *testing.T) {
-	first, second := scenario{workloads[0], 100}, scenario{workloads[1], 200}
-	constant := func(s scenario, who subject, d time.Duration) result {
-		r := result{trial: trial{s, who, 1}}
-		r.setLatencies([]time.Duration{d})
-		return r
-	}
+// curvesOf describes each curve by its panel, class, and first and last point. Every panel must have these labels.
+func curvesOf(t *testing.T, svg []byte, labels []string) []string {
+	t.Helper()
 	var image struct {
 		Panels []struct {
 			Texts  []string `xml:"text"`
@@ -25,19 +21,30 @@ func TestPlotHasPanelPerScenarioAndCurvePerResult(t *testing.T) {
 			} `xml:"polyline"`
 		} `xml:"g"`
 	}
-	require.NoError(t, xml.Unmarshal(plot([]scenario{first, second}, []result{
-		constant(first, subject{}, time.Second),
-		constant(first, subject{rule: "isr"}, 10*time.Millisecond),
-		constant(second, subject{rule: "quorum", baseline: true}, 100*time.Microsecond),
-	}), &image))
+	require.NoError(t, xml.Unmarshal(svg, &image))
 	var curves []string
 	for _, panel := range image.Panels {
-		require.Equal(t, []string{"0.1 ms", "1 ms", "10 ms", "100 ms", "1 s", "p50", "p90", "p99", "p99.9", "p99.99"}, panel.Texts[1:])
+		require.Equal(t, labels, panel.Texts[1:])
 		for _, c := range panel.Curves {
 			points := strings.Fields(c.Points)
 			curves = append(curves, strings.Join([]string{panel.Texts[0], c.Class, points[0], points[len(points)-1]}, " | "))
 		}
 	}
+	return curves
+}
+
+func TestPlotHasPanelPerScenarioAndCurvePerResult(t *testing.T) {
+	first, second := scenario{workloads[0], 100}, scenario{workloads[1], 200}
+	constant := func(s scenario, who subject, d time.Duration) result {
+		r := result{trial: trial{s, who, 1}}
+		r.setLatencies([]time.Duration{d})
+		return r
+	}
+	curves := curvesOf(t, plot([]scenario{first, second}, []result{
+		constant(first, subject{}, time.Second),
+		constant(first, subject{rule: "isr"}, 10*time.Millisecond),
+		constant(second, subject{rule: "quorum", baseline: true}, 100*time.Microsecond),
+	}), []string{"0.1 ms", "1 ms", "10 ms", "100 ms", "1 s", "p50", "p90", "p99", "p99.9", "p99.99"})
 	require.Equal(t, []string{
 		"12 partitions, 100 records/s | kafka | 0.0,0.0 | 345.0,0.0",
 		"12 partitions, 100 records/s | isr | 0.0,82.5 | 345.0,82.5",

@@ -9,28 +9,34 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+	"time"
 
 	"cordwood/integration/harness"
 )
 
-// saveProfiles records a CPU and an allocation profile of each node for the duration of a trial.
-func saveProfiles(ctx context.Context, dir string, t trial, nodes []*harness.Node) error {
+// startProfiles records a CPU and an allocation profile of each of c.profiled, for d. The channel receives the outcome.
+func (b *bench) startProfiles(ctx context.Context, c cluster, name string, round int, d time.Duration) <-chan error {
+	who := strings.ToLower(strings.ReplaceAll(c.subject.String(), " ", "-"))
+	prefix := filepath.Join(b.fixedRate.profiles, fmt.Sprintf("%s-%s-run%d", name, who, round))
+	done := make(chan error, 1)
+	go func() { done <- saveProfiles(ctx, prefix, d, c.profiled) }()
+	return done
+}
+
+func saveProfiles(ctx context.Context, prefix string, d time.Duration, nodes []*harness.Node) error {
 	if len(nodes) == 0 {
 		return nil
 	}
-	if err := os.MkdirAll(dir, 0o755); err != nil {
+	if err := os.MkdirAll(filepath.Dir(prefix), 0o755); err != nil {
 		return err
 	}
-	s := t.scenario
-	ctx, cancel := context.WithTimeout(ctx, s.duration+timeout)
+	ctx, cancel := context.WithTimeout(ctx, d+timeout)
 	defer cancel()
-	who := strings.ToLower(strings.ReplaceAll(t.subject.String(), " ", "-"))
 	kinds := []struct{ route, name string }{{"profile", "cpu"}, {"allocs", "allocs"}}
 	return parallel(len(nodes)*len(kinds), func(i int) error {
 		node, kind := nodes[i/len(kinds)], kinds[i%len(kinds)]
-		url := fmt.Sprintf("http://%s/debug/pprof/%s?seconds=%d", node.HTTP, kind.route, max(1, int(s.duration.Seconds())))
-		file := fmt.Sprintf("%s-%d-%s-run%d-node%d.%s.pprof", s.name, s.rate, who, t.round, node.ID, kind.name)
-		return download(ctx, url, filepath.Join(dir, file))
+		url := fmt.Sprintf("http://%s/debug/pprof/%s?seconds=%d", node.HTTP, kind.route, max(1, int(d.Seconds())))
+		return download(ctx, url, fmt.Sprintf("%s-node%d.%s.pprof", prefix, node.ID, kind.name))
 	})
 }
 

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"math/rand/v2"
 	"slices"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -28,6 +29,8 @@ type stream struct {
 	producer, consumer *kgo.Client
 	values             []byte // every value is a slice of it
 	sent               int
+	// maxP99 makes a run stop sending once so many records were this late that its p99 cannot be lower. 0: every run is complete.
+	maxP99 time.Duration
 }
 
 // openStream returns a stream, which the caller closes. connect says how to reach the cluster.
@@ -80,30 +83,37 @@ func (s *stream) run(ctx context.Context, rate int, d time.Duration) ([]time.Dur
 	defer fail(nil)
 	due := schedule{first: s.sent, count: max(1, int(d.Seconds()*float64(rate))), rate: rate}
 	arrived := newArrivals(due.count)
+	arrived.maxP99 = s.maxP99
+	var unsent atomic.Int64 // the producer takes records from it one by one, and the consumer cancels those that are left
+	unsent.Store(int64(due.count))
 	due.start = time.Now()
-	s.sent += due.count
 	produced := make(chan struct{})
 	go func() {
 		defer close(produced)
-		s.produce(ctx, due, fail)
+		s.produce(ctx, due, &unsent, fail)
 	}()
-	if err := s.consume(ctx, due, arrived); err != nil {
+	if err := s.consume(ctx, due, &unsent, arrived); err != nil {
 		fail(err)
 	}
 	<-produced
+	count := len(arrived.latencies)
+	s.sent += count
 	if err := context.Cause(ctx); err != nil {
-		return nil, fmt.Errorf("%s, with %d of %d records consumed: %w", s.topic, due.count-arrived.missing, due.count, err)
+		return nil, fmt.Errorf("%s, with %d of %d records consumed: %w", s.topic, count-arrived.missing, count, err)
 	}
 	return arrived.latencies, nil
 }
 
-func (s *stream) produce(ctx context.Context, due schedule, fail func(error)) {
+func (s *stream) produce(ctx context.Context, due schedule, unsent *atomic.Int64, fail func(error)) {
 	done := func(_ *kgo.Record, err error) {
 		if err != nil {
 			fail(fmt.Errorf("produce: %w", err))
 		}
 	}
-	for i := 0; i < due.count && ctx.Err() == nil; i++ {
+	for i := 0; ctx.Err() == nil; i++ {
+		if unsent.Add(-1) < 0 {
+			break
+		}
 		if wait := time.Until(due.due(i)); wait > 0 {
 			time.Sleep(max(wait, minSleep))
 		}
@@ -114,7 +124,7 @@ func (s *stream) produce(ctx context.Context, due schedule, fail func(error)) {
 	done(nil, s.producer.Flush(ctx))
 }
 
-func (s *stream) consume(ctx context.Context, due schedule, arrived *arrivals) error {
+func (s *stream) consume(ctx context.Context, due schedule, unsent *atomic.Int64, arrived *arrivals) error {
 	for arrived.missing > 0 {
 		fetches := s.consumer.PollFetches(ctx)
 		now := time.Now()
@@ -125,6 +135,9 @@ func (s *stream) consume(ctx context.Context, due schedule, arrived *arrivals) e
 			if err := arrived.add(due, r, now); err != nil {
 				return fmt.Errorf("partition %d, offset %d: %w", r.Partition, r.Offset, err)
 			}
+		}
+		if arrived.missedP99() {
+			arrived.cancelLast(int(max(0, unsent.Swap(0))))
 		}
 	}
 	return nil
@@ -157,6 +170,8 @@ func countRecords(ctx context.Context, c *kgo.Client, topic string) (int64, erro
 type arrivals struct {
 	latencies []time.Duration // negative until the record arrives
 	missing   int
+	maxP99    time.Duration // 0: none
+	late      int           // records that took maxP99 or longer
 }
 
 func newArrivals(count int) *arrivals {
@@ -164,7 +179,7 @@ func newArrivals(count int) *arrivals {
 }
 
 func (a *arrivals) add(due schedule, r *kgo.Record, now time.Time) error {
-	if len(r.Key) != 8 || len(r.Value) != load.RecordBytes || binary.BigEndian.Uint64(r.Key) >= uint64(due.first+due.count) {
+	if len(r.Key) != 8 || len(r.Value) != load.RecordBytes || binary.BigEndian.Uint64(r.Key) >= uint64(due.first+len(a.latencies)) {
 		return fmt.Errorf("a record with key %x and a value of %d bytes was never sent", r.Key, len(r.Value))
 	}
 	i := int(binary.BigEndian.Uint64(r.Key)) - due.first
@@ -173,5 +188,17 @@ func (a *arrivals) add(due schedule, r *kgo.Record, now time.Time) error {
 	}
 	a.latencies[i] = now.Sub(due.due(i))
 	a.missing--
+	if a.maxP99 > 0 && a.latencies[i] >= a.maxP99 {
+		a.late++
+	}
 	return nil
+}
+
+// missedP99 reports whether p99 will be at least maxP99, however fast the missing records arrive.
+func (a *arrivals) missedP99() bool { return a.late > len(a.latencies)/100 }
+
+// cancelLast stops expecting the last n records, which were not sent.
+func (a *arrivals) cancelLast(n int) {
+	a.latencies = a.latencies[:len(a.latencies)-n]
+	a.missing -= n
 }

@@ -2,6 +2,7 @@ package main
 
 import (
 	"encoding/binary"
+	"slices"
 	"testing"
 	"time"
 
@@ -46,4 +47,39 @@ func TestStreamFailsOnDuplicateAfterLastRecord(t *testing.T) {
 	require.EqualError(t, s.verify(t.Context()), "t holds 41 records, but 40 were sent")
 	_, err = s.run(t.Context(), 1000, 20*time.Millisecond)
 	require.EqualError(t, err, "t, with 0 of 20 records consumed: partition 0, offset 40: record 39 was consumed twice")
+}
+
+func TestP99IsMissedOnlyWhenItCannotBeMet(t *testing.T) {
+	for _, count := range []int{1, 99, 100, 101, 250, 3000} {
+		due := schedule{start: time.Unix(100, 0), count: count, rate: 10}
+		a := newArrivals(count)
+		a.maxP99 = time.Second
+		late := 0
+		for ; !a.missedP99(); late++ {
+			require.NoError(t, a.add(due, numbered(uint64(late)), due.due(late).Add(time.Second)))
+		}
+		require.Equal(t, count/100+1, late)
+		best := slices.Sorted(slices.Values(a.latencies)) // the missing records count as instant
+		require.Equal(t, time.Second, load.Quantile(best, 0.99))
+	}
+}
+
+func TestStreamStopsEarlyOnceP99IsMissedAndStaysUsable(t *testing.T) {
+	_, to := fakeDestination(t)
+	s, err := openStream(to.topic, kgo.NoCompression(), kgo.SeedBrokers(to.seeds...))
+	require.NoError(t, err)
+	defer s.close()
+	s.maxP99 = time.Nanosecond
+	latencies, err := s.run(t.Context(), 1000, 30*time.Second)
+	require.NoError(t, err)
+	require.Greater(t, len(latencies), 300)
+	require.Less(t, len(latencies), 30000)
+	require.Positive(t, slices.Min(latencies), "every record that was sent has arrived")
+	require.NoError(t, s.verify(t.Context()))
+
+	s.maxP99 = 0
+	latencies, err = s.run(t.Context(), 1000, 20*time.Millisecond)
+	require.NoError(t, err)
+	require.Len(t, latencies, 20)
+	require.NoError(t, s.verify(t.Context()))
 }

@@ -46,10 +46,15 @@ type scenario struct {
 }
 
 func (s scenario) String() string {
-	if s.rate >= 1000 {
-		return fmt.Sprintf("%s, %d,%03d records/s", s.title, s.rate/1000, s.rate%1000)
+	return fmt.Sprintf("%s, %s records/s", s.title, thousands(s.rate))
+}
+
+// thousands formats a number that is not negative with separators.
+func thousands(n int) string {
+	if n < 1000 {
+		return strconv.Itoa(n)
 	}
-	return fmt.Sprintf("%s, %d records/s", s.title, s.rate)
+	return fmt.Sprintf("%s,%03d", thousands(n/1000), n%1000)
 }
 
 // subject is a system under test.
@@ -71,6 +76,7 @@ func (s subject) String() string {
 	return "Cordwood " + s.rule
 }
 
+// fixedRateOptions also apply to -distance and -highest-rate.
 type fixedRateOptions struct {
 	workloads, rates, systems string
 	baseline, profiles, svg   string
@@ -81,15 +87,18 @@ type fixedRateOptions struct {
 
 func (o *fixedRateOptions) register(f *flag.FlagSet) {
 	o.warmup = 2 * time.Second
-	f.StringVar(&o.workloads, "workloads", strings.Join(workloadNames(), ","), "fixed-rate workloads to run")
-	f.StringVar(&o.rates, "rates", "full,reduced", "rates of each fixed-rate workload: full, reduced or a number of records/s")
-	f.StringVar(&o.systems, "systems", "kafka,isr,quorum", "systems for the fixed-rate workloads: kafka, and Cordwood by commit rule")
-	f.StringVar(&o.baseline, "baseline", "", "another cordwood binary, which takes turns with -binary in the fixed-rate workloads")
-	f.StringVar(&o.profiles, "profiles", "", "directory for CPU and allocation profiles of the Cordwood nodes in each fixed-rate run")
-	f.StringVar(&o.svg, "svg", "", "file to write a plot of the fixed-rate latencies by percentile to")
-	f.IntVar(&o.repeat, "repeat", 1, "runs of each fixed-rate workload on each system")
-	f.DurationVar(&o.duration, "duration", 0, "length of each fixed-rate run (default: 10s to 75s, by workload and rate)")
-	f.DurationVar(&o.jvmWarmup, "jvm-warmup", 45*time.Second, "unmeasured load on Kafka before the fixed-rate workloads")
+	f.StringVar(&o.workloads, "workloads", strings.Join(workloadNames(), ","),
+		"fixed-rate workloads to run; with -highest-rate the default is "+searchedWorkloads)
+	f.StringVar(&o.rates, "rates", "full,reduced",
+		"rates of each fixed-rate workload: full, reduced or a number of records/s; with -highest-rate, where to begin (default full)")
+	f.StringVar(&o.systems, "systems", "kafka,isr,quorum", "systems for -fixed-rate, -distance and -highest-rate: kafka, and Cordwood by rule")
+	f.StringVar(&o.baseline, "baseline", "", "another cordwood binary, which takes turns with -binary under each rule of -systems")
+	f.StringVar(&o.profiles, "profiles", "", "directory for CPU and allocation profiles of the Cordwood nodes in each run of -systems")
+	f.StringVar(&o.svg, "svg", "", "file to write a plot of the latencies to: by percentile, or with -distance by round-trip time")
+	f.IntVar(&o.repeat, "repeat", 1, "runs of each workload on each of -systems")
+	f.DurationVar(&o.duration, "duration", 0,
+		"length of each run (default: 10s to 75s by workload and rate; -distance: 6s; -highest-rate: 3s)")
+	f.DurationVar(&o.jvmWarmup, "jvm-warmup", 45*time.Second, "unmeasured load on Kafka before its runs as one of -systems")
 }
 
 // shorten turns the runs into a quick check.
@@ -110,6 +119,14 @@ type plan struct {
 	scenarios []scenario
 	kafka     bool
 	cordwood  []subject
+}
+
+// subjects returns the systems in the order of a table's columns.
+func (p plan) subjects() []subject {
+	if p.kafka {
+		return append([]subject{{}}, p.cordwood...)
+	}
+	return p.cordwood
 }
 
 func (o fixedRateOptions) plan(binary string) (plan, error) {

@@ -1,0 +1,141 @@
+package main
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cordwood/integration/harness"
+	"cordwood/integration/internal/wait"
+	"cordwood/integration/load"
+	"cordwood/integration/systems"
+	"cordwood/transport/client"
+)
+
+// bench starts clusters for the benchmarks that run one at a time.
+type bench struct {
+	options
+	keys   keyStore      // zero: no TLS listener
+	proxy  systems.Proxy // nil: the nodes connect directly
+	topics int
+}
+
+// cluster is a started system.
+type cluster struct {
+	system interface {
+		systems.System
+		TLSSeeds() []string
+	}
+	subject  subject
+	dir      string
+	profiled []*harness.Node
+}
+
+// onKafka calls f with a new Kafka cluster, and removes that afterwards.
+func (b *bench) onKafka(ctx context.Context, f func(cluster) error) (err error) {
+	kafka := &systems.Kafka{Script: b.kafka, Dir: filepath.Join(b.dir, "kafka"), KeyStore: b.keys.file, Proxy: b.proxy,
+		Properties: "log.segment.delete.delay.ms=500\nlog.initial.task.delay.ms=500"} // deleted topics leave the disk promptly
+	defer func() { err = errors.Join(err, kafka.Stop(), os.RemoveAll(kafka.Dir)) }()
+	if _, err := kafka.Start(ctx); err != nil {
+		return err
+	}
+	return f(cluster{system: kafka, dir: kafka.Dir})
+}
+
+// onCordwood is onKafka for a build and commit rule of Cordwood.
+func (b *bench) onCordwood(ctx context.Context, who subject, f func(cluster) error) (err error) {
+	ours := &systems.Cordwood{Binary: who.binary, Dir: filepath.Join(b.dir, "cordwood"), KeyStore: b.keys.file, Proxy: b.proxy,
+		Pprof: b.fixedRate.profiles != ""}
+	defer func() { err = errors.Join(err, ours.Stop(), os.RemoveAll(ours.Dir)) }()
+	if _, err := ours.Start(ctx); err != nil {
+		return fmt.Errorf("%s: %w", who, err)
+	}
+	c := cluster{system: ours, subject: who, dir: ours.Dir}
+	if ours.Pprof {
+		c.profiled = ours.Nodes()
+	}
+	return f(c)
+}
+
+// inTurns calls f with a new cluster of each Cordwood subject in each round. Rounds count from 1.
+func (b *bench) inTurns(ctx context.Context, subjects []subject, f func(c cluster, round int) error) error {
+	order := slices.Clone(subjects)
+	for round := range b.fixedRate.repeat {
+		for _, who := range order {
+			if err := b.onCordwood(ctx, who, func(c cluster) error { return f(c, round+1) }); err != nil {
+				return err
+			}
+		}
+		slices.Reverse(order) // so that a drift of the machine favours nobody
+	}
+	return nil
+}
+
+// warmMemory fills the page cache, unless -cold is set.
+func (b *bench) warmMemory(ctx context.Context) error {
+	if b.cold {
+		return nil
+	}
+	return load.FillFreeMemory(ctx, b.dir)
+}
+
+const topicPrefix = "measured-"
+
+// createTopic returns the name of a new topic whose replicas are in sync.
+func (b *bench) createTopic(ctx context.Context, c cluster, partitions, replicas int) (string, error) {
+	b.topics++
+	topic := client.NewTopic{Name: fmt.Sprintf("%s%d", topicPrefix, b.topics), Partitions: int32(partitions), Replication: int16(replicas),
+		Settings: []client.Setting{{Name: "min.insync.replicas", Value: "2"}, {Name: "file.delete.delay.ms", Value: "500"}}}
+	if !c.subject.isKafka() {
+		topic.Settings = append(topic.Settings, client.Setting{Name: "commit.rule", Value: c.subject.rule})
+	}
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	defer cancel()
+	admin, err := client.Connect(ctx, client.Options{Seeds: c.system.Seeds(), Timeout: drainTimeout})
+	if err != nil {
+		return "", err
+	}
+	defer admin.Close()
+	needsForce := c.subject.rule == "quorum" && replicas == 2
+	created, err := admin.CreateTopics(ctx, []client.NewTopic{topic}, client.ChangeOptions{Force: needsForce})
+	if err == nil {
+		err = created[0].Err
+	}
+	if err != nil {
+		return "", fmt.Errorf("create topic %s: %w", topic.Name, err)
+	}
+	return topic.Name, load.Settled(ctx, c.system.Seeds(), topic.Name, partitions, replicas)
+}
+
+// deleteTopics deletes all topics and waits until their files are gone.
+func deleteTopics(ctx context.Context, c cluster) error {
+	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
+	defer cancel()
+	admin, err := kadm.NewOptClient(kgo.SeedBrokers(c.system.Seeds()...))
+	if err != nil {
+		return err
+	}
+	defer admin.Close()
+	topics, err := admin.ListTopics(ctx)
+	if err != nil {
+		return fmt.Errorf("list topics: %w", err)
+	}
+	deleted, err := admin.DeleteTopics(ctx, topics.Names()...)
+	if err := errors.Join(err, deleted.Error()); err != nil {
+		return fmt.Errorf("delete topics: %w", err)
+	}
+	return wait.Until(ctx, 200*time.Millisecond, func() error {
+		left, err := filepath.Glob(filepath.Join(c.dir, "*", "data", topicPrefix+"*"))
+		if len(left) > 0 {
+			return fmt.Errorf("%s is not deleted", left[0])
+		}
+		return wait.Final(err)
+	})
+}

@@ -1,0 +1,46 @@
+package main
+
+import (
+	"flag"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+)
+
+func optionsOf(t *testing.T, args string) (options, error) {
+	t.Helper()
+	var o options
+	flags := flag.NewFlagSet("peers", flag.ContinueOnError)
+	flags.BoolVar(&o.distanceOnly, "distance", false, "")
+	flags.BoolVar(&o.highestRateOnly, "highest-rate", false, "")
+	o.fixedRate.register(flags)
+	o.distance.register(flags)
+	require.NoError(t, flags.Parse(strings.Fields(args)))
+	err := o.applyMode(flags)
+	return o, err
+}
+
+func TestHighestRateHasItsOwnDefaults(t *testing.T) {
+	for args, want := range map[string][]any{
+		"-highest-rate": {"steady,partitions", "full", 3 * time.Second},
+		"-highest-rate -workloads tls -rates 7 -duration 1m": {"tls", "7", time.Minute},
+	} {
+		o, err := optionsOf(t, args)
+		require.NoError(t, err)
+		require.Equal(t, want, []any{o.fixedRate.workloads, o.fixedRate.rates, o.fixedRate.duration})
+	}
+}
+
+func TestFlagsOfAnotherModeAreRejected(t *testing.T) {
+	for args, want := range map[string]string{
+		"-rows latency":            "-rows needs -distance",
+		"-distance -rates 5":       "-rates does not apply to -distance",
+		"-distance -highest-rate":  "-highest-rate does not apply to -distance",
+		"-highest-rate -svg a.svg": "-svg does not apply to -highest-rate",
+	} {
+		_, err := optionsOf(t, args)
+		require.EqualError(t, err, want)
+	}
+}
