@@ -35,6 +35,9 @@ func openOS(name string, flag int) (File, error) {
 	if err != nil {
 		return nil, err
 	}
+	if flag&os.O_RDWR != 0 {
+		skipAccessTimes(f)
+	}
 	return osFile{f}, nil
 }
 
