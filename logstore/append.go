@@ -323,7 +323,7 @@ func (l *Log) publishBatch(h *record.Header, b []byte) error {
 	next.recent, next.index, next.times, next.txns = recent, l.idx.index, l.idx.times, txns
 	next.size += h.Size()
 	next.end = h.EndOffset()
-	l.view.Store(&next)
+	l.storeView(&next)
 	if newDeadline {
 		l.reschedule()
 	}

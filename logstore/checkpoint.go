@@ -76,7 +76,17 @@ type offsetRow struct {
 func encodeOffsets(rows []offsetRow) []byte {
 	b := fmt.Appendf(nil, "0\n%d\n", len(rows))
 	for _, r := range rows {
-		b = fmt.Appendf(b, "%s %d %d\n", r.topic, r.partition, r.offset)
+		b = append(b, r.topic...)
+		b = appendNumbers(b, int64(r.partition), r.offset)
+		b = append(b, '\n')
+	}
+	return b
+}
+
+// appendNumbers appends a space and each number. A checkpoint has a line for every log, and fmt would be most of its cost.
+func appendNumbers(b []byte, numbers ...int64) []byte {
+	for _, n := range numbers {
+		b = strconv.AppendInt(append(b, ' '), n, 10)
 	}
 	return b
 }
@@ -92,9 +102,18 @@ type checkpointEntry struct {
 }
 
 func encodeCheckpointEntries(rows []checkpointEntry) []byte {
-	b := fmt.Appendf(nil, "0\n%d\n", len(rows))
-	for _, r := range rows {
-		b = fmt.Appendf(b, "%s %d %s %d %d %d\n", r.topic, r.id.Partition, r.id.Topic, r.hw, r.flushed, r.generation)
+	const typicalLine = 64
+	b := fmt.Appendf(make([]byte, 0, len(rows)*typicalLine), "0\n%d\n", len(rows))
+	var topicID string
+	for i, r := range rows {
+		if i == 0 || r.id.Topic != rows[i-1].id.Topic {
+			topicID = " " + r.id.Topic.String()
+		}
+		b = append(b, r.topic...)
+		b = appendNumbers(b, int64(r.id.Partition))
+		b = append(b, topicID...)
+		b = appendNumbers(b, r.hw, r.flushed, r.generation)
+		b = append(b, '\n')
 	}
 	return b
 }

@@ -162,8 +162,8 @@ func (d *Dir) CleanNext(eligible func(*Log) bool, throttle func(bytes int) error
 	now, wall := d.now(), d.expiryTime()
 	var next *Log
 	maxRatio := -1.0
-	for _, l := range d.Logs() {
-		if !l.config.Load().Compact || l.writable() != nil {
+	for _, l := range d.compactedLogs() {
+		if l.writable() != nil {
 			continue
 		}
 		if f := l.cleanFailure.Load(); f != nil && now.Before(f.next) {

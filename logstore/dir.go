@@ -101,7 +101,7 @@ type DirOptions struct {
 // Dir is the log directory of a node. All methods may be called concurrently. It starts no goroutine: its owner calls Tick and
 // Checkpoint regularly.
 //
-// Lock order: filesMu (serializes writes to the directory's own files), Log.maintenanceMu, Log.mu, mu, schedule.mu.
+// Lock order: filesMu (serializes writes to the directory's own files), Log.maintenanceMu, Log.mu, mu, then schedule.mu or sets.mu.
 type Dir struct {
 	fs           vfs.FS
 	path         string
@@ -125,6 +125,7 @@ type Dir struct {
 	marks    markTable
 	state    diskState
 	schedule schedule
+	sets     logSets
 	counts   cleanCounts
 
 	producerLimit producerLimit
@@ -143,12 +144,14 @@ type Dir struct {
 	clockSkew       atomic.Int64 // clock.skew() in nanoseconds, for lock-free reads
 	checkpointStale bool         // the checkpoint file is older than the logs
 	kafkaStale      bool         // so are Kafka's checkpoint files
+	rows            checkpointRows
 
 	hostedIDs map[topicPartition][]record.TopicID // index of hosted by name; read-only during Inspect
 
 	mu           sync.Mutex
 	meta         metaProperties
 	logs         map[record.PartitionID]*Log
+	logAdded     bool                                   // since rows was built
 	hosted       map[record.PartitionID]string          // topic names
 	checkpointed map[record.PartitionID]checkpointEntry // entries of the checkpoint on disk
 	removals     []removal

@@ -13,7 +13,8 @@ import (
 const kafkaInterval = time.Minute
 
 // Checkpoint records how far each log is durable and committed, so that a restart scans only later batches and knows what must
-// exist. It syncs sealed segments first. It writes only files whose content has changed, and visits only logs that have changed.
+// exist. It syncs sealed segments first. It does nothing unless a log has changed, locks only those that have, and writes only files
+// whose content differs.
 func (d *Dir) Checkpoint() error {
 	if err := d.checkOnline(); err != nil {
 		return err
@@ -70,6 +71,67 @@ func (l *Log) prepareCheckpoint() (h checkpointEntry, start, base int64, open bo
 	return h, v.start, v.segs[0].base, true
 }
 
+// checkpointRows are the lines of the last checkpoint, sorted, and their logs. They are guarded by filesMu.
+//
+// Invariant: Dir.checkpointed holds each of the entries. So an entry that still describes its log may be written again without the
+// log's lock: a concurrent truncation finds it there and invalidates it, exactly as if it had come just after prepareCheckpoint. Entries
+// are compared with the logs themselves, not with the queue of changed logs, so the file is the same as one built from scratch.
+type checkpointRows struct {
+	logs    []*Log // nil: to be rebuilt
+	entries []checkpointEntry
+}
+
+// describes reports whether the entry is what prepareCheckpoint would return. It takes no lock.
+func (h *checkpointEntry) describes(l *Log) bool {
+	return h.hw == l.hw.Load() && h.flushed == l.flushed.Load() && h.generation == l.state.Load().generation && !l.closed.Load()
+}
+
+// kafkaRows are the lines of Kafka's checkpoint files.
+type kafkaRows struct{ hws, flushed, starts []offsetRow }
+
+// updateRows brings d.rows up to date. If kafka is not nil, it also fills that, for which it locks every log. The caller holds filesMu.
+func (d *Dir) updateRows(kafka *kafkaRows) {
+	d.mu.Lock()
+	added := d.logAdded
+	d.logAdded = false
+	d.mu.Unlock()
+	rebuild := added || d.rows.logs == nil
+	if rebuild {
+		logs := d.Logs()
+		slices.SortFunc(logs, func(a, b *Log) int { return a.tp.compare(b.tp) })
+		d.rows = checkpointRows{logs: logs, entries: make([]checkpointEntry, len(logs))}
+	}
+	logs, entries := d.rows.logs, d.rows.entries
+	kept := 0
+	for i, l := range logs {
+		h := entries[i]
+		if rebuild || kafka != nil || !h.describes(l) {
+			var start, base int64
+			var open bool
+			if h, start, base, open = l.prepareCheckpoint(); !open {
+				continue
+			}
+			kafka.add(l.tp, h, start, base)
+		}
+		logs[kept], entries[kept] = l, h
+		kept++
+	}
+	clear(logs[kept:])
+	d.rows = checkpointRows{logs: logs[:kept], entries: entries[:kept]}
+}
+
+// add adds a log's lines. k may be nil.
+func (k *kafkaRows) add(tp topicPartition, h checkpointEntry, start, base int64) {
+	if k == nil {
+		return
+	}
+	k.hws = append(k.hws, offsetRow{tp, h.hw})
+	k.flushed = append(k.flushed, offsetRow{tp, h.flushed})
+	if start > base {
+		k.starts = append(k.starts, offsetRow{tp, start})
+	}
+}
+
 // checkpoint replaces the checkpoint files; Kafka's once per kafkaInterval, or always if all is true.
 func (d *Dir) checkpoint(all bool) error {
 	d.filesMu.Lock()
@@ -81,23 +143,12 @@ func (d *Dir) checkpoint(all bool) error {
 	if !d.checkpointStale && !withKafka {
 		return d.saveMarks(keepAge)
 	}
-	logs := d.Logs()
-	slices.SortFunc(logs, func(a, b *Log) int { return a.tp.compare(b.tp) })
-	entries := make([]checkpointEntry, 0, len(logs))
-	var hws, flushed, starts []offsetRow
-	for _, l := range logs {
-		h, start, base, open := l.prepareCheckpoint()
-		if !open {
-			continue
-		}
-		entries = append(entries, h)
-		hws = append(hws, offsetRow{l.tp, h.hw})
-		flushed = append(flushed, offsetRow{l.tp, h.flushed})
-		if start > base {
-			starts = append(starts, offsetRow{l.tp, start})
-		}
+	var kafka *kafkaRows
+	if withKafka {
+		kafka = &kafkaRows{}
 	}
-	if err := d.writeCheckpoint(entries); err != nil {
+	d.updateRows(kafka)
+	if err := d.writeCheckpoint(d.rows.entries); err != nil {
 		return err
 	}
 	if d.hostedDirty {
@@ -113,7 +164,7 @@ func (d *Dir) checkpoint(all bool) error {
 	for _, f := range []struct {
 		name string
 		rows []offsetRow
-	}{{hwFile, hws}, {flushedFile, flushed}, {startFile, starts}} {
+	}{{hwFile, kafka.hws}, {flushedFile, kafka.flushed}, {startFile, kafka.starts}} {
 		if err := d.writeChanged(f.name, encodeOffsets(f.rows)); err != nil {
 			return err
 		}
@@ -141,22 +192,31 @@ func (d *Dir) removeFromCheckpoint(id record.PartitionID) error {
 	if !found {
 		return nil
 	}
-	return d.writeCheckpoint(left)
+	return d.reduceCheckpoint(left)
+}
+
+// reduceCheckpoint keeps only the given entries of the checkpoint, until the next one adds all open logs. The caller holds filesMu.
+func (d *Dir) reduceCheckpoint(entries []checkpointEntry) error {
+	d.rows = checkpointRows{}
+	return d.writeCheckpoint(entries)
 }
 
 // writeCheckpoint replaces the checkpoint if its content has changed. The format has no field for a checksum, so marks.json holds
-// those of the old and the new content, and is written first. The caller holds filesMu.
+// those of the old and the new content, and is written first. Every row is in d.checkpointed already; its other entries
+// are dropped. The caller holds filesMu.
 func (d *Dir) writeCheckpoint(rows []checkpointEntry) error {
 	if err := d.writeCheckpointBytes(encodeCheckpointEntries(rows)); err != nil {
 		return err
 	}
-	claims := make(map[record.PartitionID]checkpointEntry, len(rows))
-	for _, h := range rows {
-		claims[h.id] = h
-	}
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	d.checkpointed = claims
+	if len(d.checkpointed) == len(rows) {
+		return nil
+	}
+	d.checkpointed = make(map[record.PartitionID]checkpointEntry, len(rows))
+	for _, h := range rows {
+		d.checkpointed[h.id] = h
+	}
 	return nil
 }
 

@@ -90,7 +90,7 @@ func (l *Log) createFiles() error {
 	if err != nil {
 		return err
 	}
-	l.view.Store(&view{segs: []*segment{s}})
+	l.storeView(&view{segs: []*segment{s}})
 	l.resetActive(s)
 	f, err := d.fs.Create(l.file(partitionFile + tmpSuffix))
 	if err == nil {

@@ -219,7 +219,7 @@ func (d *Dir) writeRequiredFiles() error {
 	}
 	_, err := d.fs.Stat(d.file(checkpointFile))
 	if missing := errors.Is(err, fs.ErrNotExist); missing || d.lost[checkpointFile] && d.written[checkpointFile] == "" {
-		err = d.writeCheckpoint(nil)
+		err = d.reduceCheckpoint(nil)
 	}
 	return err
 }

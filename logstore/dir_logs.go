@@ -136,6 +136,9 @@ func (d *Dir) register(l *Log) error {
 		return fmt.Errorf("log %s is already open", l.tp.dirName())
 	}
 	d.logs[l.id] = l
+	d.logAdded = true
+	l.registered.Store(true)
+	l.updateSets()
 	d.schedule.add(l, time.Time{})
 	l.markChanged()
 	return nil

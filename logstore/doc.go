@@ -27,8 +27,8 @@
 //
 // # Locks
 //
-// Log.maintenanceMu, then Log.mu, then Dir.mu, then schedule.mu. Dir.filesMu comes before all of them. Readers take none:
-// they load one immutable view, and retry after a concurrent truncation.
+// Log.maintenanceMu, then Log.mu, then Dir.mu, then schedule.mu or logSets.mu. Dir.filesMu comes before all of them.
+// Readers take none: they load one immutable view, and retry after a concurrent truncation.
 //
 // # Never
 //

@@ -98,11 +98,12 @@ type Log struct {
 
 	recoveredHW atomic.Int64 // checkpointed high watermark before the restart; see RecalledHighWatermark
 	// flushed is the offset below which everything is on stable storage.
-	flushed   atomic.Int64
-	damaged   atomic.Pointer[string]
-	closed    atomic.Bool
-	finalized atomic.Bool // a clean shutdown has begun: no more changes
-	rewrites  atomic.Uint64
+	flushed    atomic.Int64
+	damaged    atomic.Pointer[string]
+	closed     atomic.Bool
+	registered atomic.Bool // opened completely, and added to the directory
+	finalized  atomic.Bool // a clean shutdown has begun: no more changes
+	rewrites   atomic.Uint64
 	// Transactions that ended below txnUnknownBelow may be untracked although their markers are uncommitted, as after an unsafe
 	// election. Compaction waits until the high watermark reaches this offset.
 	txnUnknownBelow atomic.Int64
@@ -147,6 +148,7 @@ func (l *Log) Config() LogConfig { return *l.config.Load() }
 // SetConfig replaces the configuration. It applies from the next append, tick or retention on.
 func (l *Log) SetConfig(c LogConfig) {
 	l.config.Store(&c)
+	l.updateSets()
 	l.dir.schedule.add(l, time.Time{})
 }
 
@@ -302,7 +304,14 @@ func (l *Log) wrapErr(op string, err error) error {
 func (l *Log) publish(change func(v *view)) {
 	v := *l.view.Load()
 	change(&v)
-	l.view.Store(&v)
+	l.storeView(&v)
+}
+
+// storeView is the only writer of l.view. The caller holds mu, or the log is not open yet.
+func (l *Log) storeView(v *view) {
+	if old := l.view.Swap(v); old != nil && old.hasOpenTxns() != v.hasOpenTxns() {
+		l.updateSets()
+	}
 }
 
 // writeState persists the partition's state and then publishes it. The caller holds maintenanceMu, or the log is not open yet.

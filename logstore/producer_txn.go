@@ -25,10 +25,9 @@ func (l *Log) ProducerTxn(producerID int64) ProducerTxn {
 }
 
 // HasOpenTxns reports whether a transaction lacks its marker. It takes no lock.
-func (l *Log) HasOpenTxns() bool {
-	t := l.view.Load().txns
-	return t != nil && t.open >= 0
-}
+func (l *Log) HasOpenTxns() bool { return l.view.Load().hasOpenTxns() }
+
+func (v *view) hasOpenTxns() bool { return v.txns != nil && v.txns.open >= 0 }
 
 // OldestTxn returns the oldest open transaction. It takes no lock, so it sets only ProducerID, FirstOffset, Since, and the LeaderEpoch
 // of the first batch.

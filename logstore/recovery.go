@@ -380,7 +380,7 @@ func (l *Log) reopenActive(segs []*segment, start, size, end int64, rebuild int)
 	for _, s := range segs[:len(segs)-1] {
 		v.sealed += s.size
 	}
-	l.view.Store(v)
+	l.storeView(v)
 	return nil
 }
 
@@ -390,6 +390,7 @@ func (l *Log) release() {
 		return
 	}
 	l.uncountProducers()
+	l.updateSets()
 	if v := l.view.Load(); v != nil && v.active().active != nil {
 		v.active().active.markClosing() // remaining readers keep it open
 		v.active().active.release()

@@ -7,6 +7,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"cordwood/logstore/record"
 	"cordwood/logstore/vfs"
 )
@@ -191,5 +193,34 @@ func BenchmarkIdleReconciliation(b *testing.B) {
 				}
 			}
 		})
+	}
+}
+
+// newIdleLogs returns a directory with n empty logs that have been checkpointed.
+func newIdleLogs(b *testing.B, n int32) (*Dir, []*Log) {
+	dir, err := OpenDir(vfs.NewMem(time.Now), "data", DirOptions{NodeID: 1})
+	require.NoError(b, err)
+	b.Cleanup(func() { require.NoError(b, dir.Close()) })
+	all := make([]*Creation, n)
+	for p := range n {
+		all[p] = &Creation{Topic: "t", ID: testID(p), Config: DefaultLogConfig()}
+	}
+	dir.CreateAll(all)
+	require.NoError(b, dir.Checkpoint())
+	logs := dir.Logs()
+	require.Len(b, logs, int(n))
+	return dir, logs
+}
+
+// BenchmarkCheckpointOfOneChange is a Checkpoint of 10,000 logs, of which one has changed.
+func BenchmarkCheckpointOfOneChange(b *testing.B) {
+	dir, logs := newIdleLogs(b, 10_000)
+	b.ReportAllocs()
+	for b.Loop() {
+		batch, h := batchOf(1, 10, 1_700_000_000_000)
+		info, err := logs[0].Append(batch, &h, 1, false)
+		require.NoError(b, err)
+		logs[0].SetHighWatermark(info.End)
+		require.NoError(b, dir.Checkpoint())
 	}
 }
