@@ -143,7 +143,7 @@ func (p *Partition) latency(sum *partition.AckLatency) {
 // AckLatency returns what this node measured of a topic's batches, in partitions that it hosts and while it led them.
 func (m *Manager) AckLatency(topic record.TopicID) partition.AckLatency {
 	var sum partition.AckLatency
-	for _, p := range m.all() {
+	for _, p := range m.unsorted() {
 		if p.id.Topic == topic {
 			p.latency(&sum)
 		}
@@ -157,7 +157,7 @@ func (m *Manager) allLatency() partition.AckLatency {
 	m.mu.RLock()
 	sum.Add(&m.deletedLatency)
 	m.mu.RUnlock()
-	for _, p := range m.all() {
+	for _, p := range m.unsorted() {
 		p.latency(&sum)
 	}
 	return sum

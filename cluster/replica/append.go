@@ -163,6 +163,7 @@ func (p *Partition) appended(b *appendRequest, info logstore.AppendInfo, acks in
 		return
 	}
 	p.measure(info.Last, &b.Header, now)
+	p.countAppended(info.Last - info.Base + 1)
 	if !e.Advanced {
 		p.notifyFollowers()
 	}

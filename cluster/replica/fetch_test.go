@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"slices"
 	"testing"
 	"time"
 
@@ -68,4 +69,27 @@ func TestWaitingFetchEndsWhenAnIdlePartitionFails(t *testing.T) {
 	p.readFailed(record.ErrDirOffline)
 	r := <-got
 	require.Equal(t, []error{nil, record.ErrDirOffline, nil}, []error{r.Answers[0].Err, r.Answers[1].Err, r.Answers[2].Err})
+}
+
+// BenchmarkConsumerFetch is a consumer's fetch of 333 idle partitions, which waits once and is then cancelled.
+func BenchmarkConsumerFetch(b *testing.B) {
+	const partitions = 333
+	c := newLive(b, nil, 1)
+	c.create(1, slices.Repeat([][]int32{{1}}, partitions)...)
+	m := c.nodes[1].m
+	req := &partition.FetchRequest{ReplicaID: -1, MaxWait: time.Minute, MinBytes: 1, MaxBytes: 1 << 20}
+	for i := range int32(partitions) {
+		c.write(i, 1, partition.AcksAll)
+		req.Partitions = append(req.Partitions, partition.FetchPartition{ID: record.PartitionID{Topic: c.topic, Partition: i},
+			FetchOffset: 1, MaxBytes: 1 << 20, LastFetchedEpoch: -1, CurrentLeaderEpoch: -1})
+	}
+	ctx, cancel := context.WithCancel(b.Context())
+	cancel()
+	b.ReportAllocs()
+	for b.Loop() {
+		req.ResultBuffer = m.Fetch(ctx, req).Wait(ctx).Answers
+	}
+	for _, a := range req.ResultBuffer {
+		require.NoError(b, a.Err)
+	}
 }

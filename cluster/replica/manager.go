@@ -49,6 +49,7 @@ type Manager struct {
 	periodic periodicTasks
 	counts   counts
 	steady   steadyLatency
+	toSample trafficQueue
 	flushes  *flushPool
 	calls    callbacks
 	orphans  loop.Waker

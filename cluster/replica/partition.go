@@ -35,6 +35,8 @@ type node interface {
 	committed(follower int32, waited time.Duration)
 	// collectWaits schedules Partition.collectWaits until that returns false.
 	collectWaits(p *Partition)
+	// queueSample makes the next Manager.Traffic visit p.
+	queueSample(p *Partition)
 	// followerReads reports Options.FollowerReads; lastResponse returns when a leader last responded to a fetch.
 	followerReads() bool
 	lastResponse(leader int32) time.Time
@@ -118,8 +120,7 @@ type Partition struct {
 	fetch              fetchState
 	txns               txnState
 	flushing           flushState // under the node's flushPool.mu
-
-	lastSample traffic
+	traffic            traffic
 }
 
 // errClosed is the failure of every replica while the node shuts down.

@@ -32,12 +32,11 @@ func (m *Manager) States() []partition.PartitionState {
 // OldestTxns returns the oldest open transaction of each partition that this node leads, without its epochs. It is for monitoring: unlike
 // OpenTxns, it does not wait for a write in progress.
 func (m *Manager) OldestTxns() (out []partition.OpenTxn) {
-	for _, p := range m.unsorted() {
+	for _, p := range m.withOpenTxns() {
 		if t, ok := p.oldestTxn(); ok {
 			out = append(out, t)
 		}
 	}
-	slices.SortFunc(out, func(a, b partition.OpenTxn) int { return metadata.ComparePartitions(a.Partition, b.Partition) })
 	return out
 }
 

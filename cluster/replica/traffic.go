@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"sync"
 	"time"
 
 	"cordwood/fsm/partition"
@@ -17,51 +18,72 @@ type Traffic struct {
 	Longest [3]time.Duration
 }
 
-// traffic is a partition's previous sample. Only Manager.Traffic touches it.
+// traffic is a partition's state between two samples. Guarded by Partition.mu.
 type traffic struct {
-	seen    bool
-	end     int64
-	waiting bool                  // batches that a commit rule has not acknowledged yet
-	acks    *partition.AckLatency // nil until this replica has measured a batch as leader
+	queued   bool                  // in the trafficQueue, or being sampled
+	appended int64                 // records since the last sample
+	acks     *partition.AckLatency // the totals at the last sample; nil before the first
 }
 
-// Traffic returns the throughput since its last call; the first one returns nothing. One goroutine may call it. An idle partition costs
-// it no lock.
+// trafficQueue holds the partitions that the next sample must visit. A partition's figures change only when it appends as leader, which
+// queues it, or when one of those batches is acknowledged, until which it stays queued. mu is a leaf lock.
+type trafficQueue struct {
+	mu    sync.Mutex
+	parts []*Partition
+}
+
+func (m *Manager) queueSample(p *Partition) {
+	m.toSample.mu.Lock()
+	defer m.toSample.mu.Unlock()
+	m.toSample.parts = append(m.toSample.parts, p)
+}
+
+func (q *trafficQueue) take() []*Partition {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	parts := q.parts
+	q.parts = nil
+	return parts
+}
+
+// Traffic returns the throughput since its last call. One goroutine may call it. An idle partition costs it nothing.
 func (m *Manager) Traffic() Traffic {
 	t := Traffic{Appended: map[record.TopicID]int64{}, In: m.counts.written.Swap(0), Out: m.counts.read.Swap(0)}
 	t.Longest = m.steady.takeLongest()
-	for _, p := range m.unsorted() {
-		p.sample(&t)
+	for _, p := range m.toSample.take() {
+		if waiting := p.sample(&t); waiting {
+			m.queueSample(p)
+		}
 	}
 	return t
 }
 
-func (p *Partition) sample(t *Traffic) {
-	last, end := &p.lastSample, p.log.EndOffset()
-	if last.seen && last.end == end && !last.waiting {
-		return
+// countAppended adds a measured batch to the next sample. The caller holds mu.
+func (p *Partition) countAppended(records int64) {
+	p.traffic.appended += records
+	if !p.traffic.queued {
+		p.traffic.queued = true
+		p.node.queueSample(p)
 	}
+}
+
+// sample adds the partition's traffic since its last sample to t. It reports whether a commit rule has yet to acknowledge a batch.
+func (p *Partition) sample(t *Traffic) (waiting bool) {
 	p.mu.Lock()
-	leads, measured := p.leader != nil, p.acks != nil
-	var acks partition.AckLatency
-	if measured {
-		acks = p.acks.total
-		last.waiting = p.acks.first != p.acks.tail
+	defer p.mu.Unlock()
+	s := &p.traffic
+	if s.appended > 0 {
+		t.Appended[p.id.Topic] += s.appended
+		s.appended = 0
 	}
-	p.mu.Unlock()
-	acks.CompletedBy = nil
-	if n := end - last.end; last.seen && leads && n > 0 {
-		t.Appended[p.id.Topic] += n
+	if s.acks == nil {
+		s.acks = &partition.AckLatency{}
 	}
-	if measured {
-		if last.acks == nil {
-			last.acks = &partition.AckLatency{}
-		}
-		if last.seen {
-			t.Acks.Add(&acks)
-			t.Acks.Subtract(last.acks)
-		}
-		*last.acks = acks
-	}
-	last.seen, last.end = true, end
+	total := p.acks.total
+	total.CompletedBy = nil
+	t.Acks.Add(&total)
+	t.Acks.Subtract(s.acks)
+	*s.acks = total
+	s.queued = p.acks.first != p.acks.tail
+	return s.queued
 }

@@ -42,4 +42,17 @@ func TestTrafficIsWhatMovedSinceTheLastLook(t *testing.T) {
 	require.EqualValues(t, 1, count(&second.Acks.ISR), "it is told when it comes")
 	require.Zero(t, count(&second.Acks.Quorum))
 	require.Zero(t, count(&second.Acks.Leader))
+	for id, n := range w.nodes {
+		require.Empty(t, n.m.toSample.parts, "node %d would visit an idle partition", id)
+	}
+
+	a.produce(partition.AcksAll, newBatch(4))
+	a.produce(partition.AcksAll, newBatch(5))
+	require.Len(t, a.m.toSample.parts, 1)
+	w.fence(1)
+	w.replayAll()
+	third := a.m.Traffic()
+	require.EqualValues(t, 2, third.Appended[w.topic], "appended while it led")
+	require.EqualValues(t, 2, count(&third.Acks.Leader))
+	require.Empty(t, a.m.toSample.parts, "a former leader waits for no acknowledgement")
 }

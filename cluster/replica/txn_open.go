@@ -11,22 +11,24 @@ import (
 
 // OpenTxns returns the open transactions of the partitions that this node leads, sorted by partition and first offset.
 func (m *Manager) OpenTxns() []partition.OpenTxn {
-	var parts []*Partition
-	m.mu.RLock()
-	for _, p := range m.parts {
-		if p.log.HasOpenTxns() {
-			parts = append(parts, p)
-		}
-	}
-	m.mu.RUnlock()
-	slices.SortFunc(parts, func(a, b *Partition) int { return metadata.ComparePartitions(a.id, b.id) })
 	var out []partition.OpenTxn
-	for _, p := range parts {
+	for _, p := range m.withOpenTxns() {
 		if open, err := p.openTxns(); err == nil {
 			out = append(out, open...)
 		}
 	}
 	return out
+}
+
+// withOpenTxns returns the hosted partitions that have an open transaction, sorted.
+func (m *Manager) withOpenTxns() (parts []*Partition) {
+	for _, log := range m.opt.Dir.LogsWithOpenTxns() {
+		if p := m.find(log.ID()); p != nil && p.log == log {
+			parts = append(parts, p)
+		}
+	}
+	slices.SortFunc(parts, func(a, b *Partition) int { return metadata.ComparePartitions(a.id, b.id) })
+	return parts
 }
 
 // OpenTxnsOf returns the open transactions of one partition, or an error if this node does not lead it.
