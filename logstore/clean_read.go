@@ -134,21 +134,75 @@ func memorySpan(b []byte) record.Span {
 // differently, the result starts with the rest of that filler.
 func (l *Log) ReadReplica(offset int64, maxBytes int32, bound int64) (ReadInfo, error) {
 	info, err := l.Read(offset, maxBytes, bound, true)
-	if err != nil || len(info.Spans) == 0 || offset >= l.state.Load().completeAt {
+	if err != nil {
 		return info, err
+	}
+	return l.startAt(offset, info), nil
+}
+
+// ReadReplicaBatches is ReadReplica without a partial batch at the end, so ReadInfo.End is exact and the next read can continue there.
+func (l *Log) ReadReplicaBatches(offset int64, maxBytes int32, bound int64) (info ReadInfo, err error) {
+	err = l.withView("read", func(v *view) error {
+		info, err = l.readView(v, offset, maxBytes, bound, true)
+		if err != nil {
+			return err
+		}
+		if info.End < 0 {
+			err = cutPartialBatch(&info)
+		}
+		if err == nil && l.rewrites.Load() != v.rewrites {
+			err = errLogChanged
+		}
+		if err != nil {
+			for _, s := range info.Spans {
+				s.Release()
+			}
+		}
+		return err
+	})
+	if err != nil {
+		return ReadInfo{End: -1}, err
+	}
+	return l.startAt(offset, info), nil
+}
+
+// cutPartialBatch shortens a read that the size limit has ended, and whose first batch is whole, to its last whole batch.
+func cutPartialBatch(info *ReadInfo) error {
+	s := info.Spans[0]
+	w := newWalker(s.Src, s.Off, s.Off+s.Len)
+	defer w.close()
+	for {
+		h, _, err := w.next()
+		if errors.Is(err, io.EOF) || errors.Is(err, record.ErrShortBatch) {
+			break
+		}
+		if err != nil {
+			return err
+		}
+		info.End = h.EndOffset()
+	}
+	info.Bytes = w.pos - s.Off
+	info.Spans[0] = record.NewSpan(s.Src, s.Off, info.Bytes, s.Release)
+	return nil
+}
+
+// startAt replaces a filler batch that begins before offset with the rest of it.
+func (l *Log) startAt(offset int64, info ReadInfo) ReadInfo {
+	if len(info.Spans) == 0 || offset >= l.state.Load().completeAt {
+		return info
 	}
 	s := info.Spans[0]
 	w := newWalker(s.Src, s.Off, s.Off+s.Len)
 	defer w.close()
 	h, _, err := w.next()
 	if err != nil || !h.IsFiller() || h.BaseOffset >= offset {
-		return info, nil //nolint:nilerr // the follower checks what it gets
+		return info // the follower checks what it gets
 	}
 	rest := memorySpan(record.NewFiller(offset, h.LastOffset(), h.LeaderEpoch))
 	if s.Len == h.Size() {
 		s.Release()
-		return ReadInfo{Spans: []record.Span{rest}, Bytes: rest.Len, End: h.EndOffset()}, nil
+		return ReadInfo{Spans: []record.Span{rest}, Bytes: rest.Len, End: h.EndOffset()}
 	}
 	info.Spans = []record.Span{rest, record.NewSpan(s.Src, s.Off+h.Size(), s.Len-h.Size(), s.Release)}
-	return info, nil
+	return info
 }
