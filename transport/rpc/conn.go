@@ -10,6 +10,7 @@ import (
 	"io"
 	"net"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -45,6 +46,9 @@ type Options struct {
 	Timeout     time.Duration     // of a request whose context has no deadline
 	MaxPending  int               // maximum requests in flight
 	MaxBytes    int64             // maximum response size
+	// MaxUnreleased stops reading while responses of so many bytes await Pending.Release, which must then be called for each
+	// result of Start. 0: no limit.
+	MaxUnreleased int64
 	// Dial replaces the TCP dialer, for tests.
 	Dial func(ctx context.Context, addr string) (net.Conn, error)
 }
@@ -61,6 +65,9 @@ type Conn struct {
 	cause     error // why it is closed; read after closed
 	reader    sync.WaitGroup
 	last      int32 // correlation id; guarded by writeLock
+
+	unreleased atomic.Int64  // bytes of responses that await Release
+	released   chan struct{} // signalled when that falls
 }
 
 // Pending is a request in flight.
@@ -72,6 +79,7 @@ type Pending struct {
 	resp        kmsg.Response
 	err         error
 	buf         []byte // backs the byte slices of resp
+	arrived     time.Time
 }
 
 // Dial resolves addr, connects and authenticates as a node.
@@ -91,6 +99,7 @@ func Dial(ctx context.Context, addr string, opt Options) (*Conn, error) {
 	}
 	c := &Conn{
 		opt: opt, raw: raw, writeLock: make(chan struct{}, 1), queue: make(chan *Pending, opt.MaxPending), closed: make(chan struct{}),
+		released: make(chan struct{}, 1),
 	}
 	c.reader.Add(1)
 	go c.read()
@@ -139,6 +148,7 @@ func (c *Conn) Do(ctx context.Context, req kmsg.Request) (kmsg.Response, error) 
 	if err != nil {
 		return nil, err
 	}
+	defer p.uncount()
 	return p.Wait(ctx)
 }
 
@@ -308,12 +318,38 @@ func (p *Pending) Wait(ctx context.Context) (kmsg.Response, error) {
 }
 
 // Release returns the response's buffer to the pool. It may be called once after Wait, when the response's byte slices are no longer
-// referenced. Calling it is optional.
+// referenced. Calling it is optional without Options.MaxUnreleased.
 func (p *Pending) Release() {
-	if p.buf != nil {
-		transport.PutBuffer(p.buf)
-		p.buf = nil
+	if p.buf == nil {
+		return
 	}
+	p.uncount()
+	transport.PutBuffer(p.buf)
+	p.buf = nil
+}
+
+// uncount makes room for further responses.
+func (p *Pending) uncount() {
+	p.conn.unreleased.Add(-int64(len(p.buf)))
+	select {
+	case p.conn.released <- struct{}{}:
+	default:
+	}
+}
+
+// Arrived returns when the response began to arrive. Call it after Wait.
+func (p *Pending) Arrived() time.Time { return p.arrived }
+
+// awaitRoom waits until the next response may be read, or the connection closes. Meanwhile TCP holds the peer back.
+func (c *Conn) awaitRoom() error {
+	for c.opt.MaxUnreleased > 0 && c.unreleased.Load() >= c.opt.MaxUnreleased {
+		select {
+		case <-c.released:
+		case <-c.closed:
+			return c.cause
+		}
+	}
+	return nil
 }
 
 // read reads responses in request order until the connection closes, then fails all requests in flight.
@@ -348,6 +384,9 @@ func (c *Conn) read() {
 
 // readResponse reads one frame and decodes it for the oldest request in flight.
 func (c *Conn) readResponse(br *bufio.Reader) (*Pending, error) {
+	if err := c.awaitRoom(); err != nil {
+		return nil, err
+	}
 	head, err := br.Peek(8)
 	if err != nil {
 		return nil, err
@@ -366,6 +405,7 @@ func (c *Conn) readResponse(br *bufio.Reader) (*Pending, error) {
 	if p.correlation != correlation {
 		return p, fmt.Errorf("response with correlation id %d, expected %d", correlation, p.correlation)
 	}
+	p.arrived = time.Now()
 	buf, err := readAll(br, int(n))
 	if err != nil {
 		return p, err
@@ -382,6 +422,7 @@ func (c *Conn) readResponse(br *bufio.Reader) (*Pending, error) {
 		return p, fmt.Errorf("decode %s response: %w", kmsg.NameForKey(resp.Key()), err)
 	}
 	p.resp, p.buf = resp, buf
+	c.unreleased.Add(n)
 	return p, nil
 }
 

@@ -10,6 +10,7 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"go.uber.org/goleak"
 
@@ -125,6 +126,29 @@ func TestPipelinedResponsesArriveInOrder(t *testing.T) {
 		}
 		p.Release()
 	}
+}
+
+func TestUnreleasedResponsesStopTheReader(t *testing.T) {
+	srv := serve(t, func(r *transport.Request) transport.Response { return transport.Response{Body: named(r)} })
+	c := dial(t, srv, rpc.Options{MaxUnreleased: 1})
+	_, err := c.Do(t.Context(), ask(1)) // its response is not held
+	require.NoError(t, err)
+	first, err := c.Start(ask(2))
+	require.NoError(t, err)
+	second, err := c.Start(ask(3))
+	require.NoError(t, err)
+	_, err = first.Wait(t.Context())
+	require.NoError(t, err)
+	select {
+	case <-second.Done():
+		t.Fatal("a response was read beyond the limit")
+	case <-time.After(50 * time.Millisecond):
+	}
+	released := time.Now()
+	first.Release()
+	_, err = second.Wait(t.Context())
+	require.NoError(t, err)
+	require.False(t, second.Arrived().Before(released))
 }
 
 func TestTimeoutClosesTheConnection(t *testing.T) {
