@@ -34,6 +34,7 @@ func (l *Leader) committed(f Facts) (h int64, ok bool) {
 			return 0, false
 		}
 		h = min(h, l.minISROffset(f))
+		h = min(h, l.minAwaitedOffset(f))
 	}
 	return h, true
 }

@@ -9,7 +9,8 @@ import (
 
 // Tick removes lagging replicas from the ISR and retries pending proposals and certifications. Call it while Ticking reports true.
 func (l *Leader) Tick(brokers Brokers, f Facts, now time.Time) Effects {
-	e := l.maybeProposeISR(brokers, f, now)
+	e := l.endExpiredWaits(f, now)
+	e.merge(l.maybeProposeISR(brokers, f, now))
 	e.merge(l.certifyNext(brokers, now))
 	e.merge(l.finish(brokers, f, now))
 	return e
@@ -43,7 +44,7 @@ func (l *Leader) ticking(f Facts, eligible func(*progress) bool) bool {
 		inSync := slices.Contains(l.rec.ISR, m.id)
 		mayLeave := inSync && l.positionOf(m.id, f) < f.EndOffset()
 		mayEnter := !inSync && m.brokerEpoch != 0 && eligible(m)
-		if mayLeave || mayEnter {
+		if mayLeave || mayEnter || !m.awaitedUntil.IsZero() {
 			return true
 		}
 	}
@@ -111,14 +112,11 @@ func (l *Leader) lagging(m *progress, f Facts, now time.Time) bool {
 
 // mayJoin reports whether a replica may be added to the ISR.
 func (l *Leader) mayJoin(m *progress, brokers Brokers, f Facts, now time.Time) bool {
-	addingUnderISRRule := l.rec.Rule.ElectBy() != metadata.RuleQuorum && slices.Contains(l.rec.Adding, m.id)
 	switch {
-	case !slices.Contains(l.rec.Replicas, m.id) && !addingUnderISRRule:
+	case !l.mayJoinOnceCaughtUp(m, brokers):
 		return false
-	case m.brokerEpoch == 0: // has not fetched in this epoch
-		return false
-	case m.silent || !m.brokerMayJoin(brokers):
-		return false
+	case l.rec.Rule == metadata.RuleQuorum && l.keepsTrailing(m, now):
+		return true
 	case m.off < l.hw:
 		return false
 	case m.off < l.epochStart: // the high watermark of a new leader may be behind the true one
@@ -127,6 +125,18 @@ func (l *Leader) mayJoin(m *progress, brokers Brokers, f Facts, now time.Time) b
 		return false
 	}
 	return true
+}
+
+// mayJoinOnceCaughtUp is mayJoin without the conditions on the replica's position.
+func (l *Leader) mayJoinOnceCaughtUp(m *progress, brokers Brokers) bool {
+	addingUnderISRRule := l.rec.Rule.ElectBy() != metadata.RuleQuorum && slices.Contains(l.rec.Adding, m.id)
+	switch {
+	case !slices.Contains(l.rec.Replicas, m.id) && !addingUnderISRRule:
+		return false
+	case m.brokerEpoch == 0: // has not fetched in this epoch
+		return false
+	}
+	return !m.silent && m.brokerMayJoin(brokers)
 }
 
 // brokerMayJoin reports whether the process that fetched is registered, unfenced and not shutting down.

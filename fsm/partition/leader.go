@@ -44,6 +44,8 @@ type progress struct {
 	catchUpOffsetAt time.Time // zero if unset
 	lastCaughtUp    time.Time
 	certifiedAt     time.Time // when Certify was last requested
+	trailingSince   time.Time // zero unless it is outside the ISR and trails the high watermark; see trailing.go
+	awaitedUntil    time.Time // zero unless the high watermark waits for it
 }
 
 // Fetch is one partition of a follower's fetch request.
@@ -218,6 +220,7 @@ func (l *Leader) OnFetch(q Fetch, brokers Brokers, f Facts, now time.Time) (Verd
 
 // onProgress runs after a replica's match offset has changed.
 func (l *Leader) onProgress(m *progress, brokers Brokers, f Facts, now time.Time) Effects {
+	l.trackTrailing(m, brokers, now)
 	e := l.advance(f)
 	e.merge(l.certify(m, brokers, now))
 	if !slices.Contains(l.rec.ISR, m.id) {
