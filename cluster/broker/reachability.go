@@ -57,7 +57,7 @@ func (b *Broker) newProber() *prober {
 		self: b.cfg.Node.ID, image: func() *metadata.Image { return b.controller.Image() }, log: b.log.With("component", "session"),
 		// A leader must be replaced before it removes its followers from the ISR.
 		timeout:       min(b.cfg.Cluster.SessionTimeout.Std(), b.cfg.Replication.LagTimeMax.Std()/2),
-		dial:          func(ctx context.Context, node int32) (*rpc.Conn, error) { return b.dialNode(ctx, node, "node") },
+		dial:          func(ctx context.Context, node int32) (*rpc.Conn, error) { return b.dialNode(ctx, node, "node", 0) },
 		hasController: func() bool { return b.controller.ControllerID() != metadata.NoNode },
 		peers:         map[int32]*probedPeer{},
 	}

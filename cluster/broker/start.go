@@ -320,7 +320,7 @@ func (b *Broker) openReplicas() error {
 	var err error
 	b.replicas, err = replica.NewManager(replica.Options{
 		NodeID: b.cfg.Node.ID, Dir: b.dir, Controller: b.up, Dial: b.dialer(), Config: b.logConfig,
-		LagMax: c.LagTimeMax.Std(), FetchWaitMax: c.FetchWaitMax.Std(), FetchMaxBytes: int32(min(c.FetchMaxBytes.Int64(), maxFetchBytes)),
+		LagMax: c.LagTimeMax.Std(), FetchWaitMax: c.FetchWaitMax.Std(), FetchMaxBytes: b.fetchMaxBytes(),
 		Logger: b.log.With("component", "replica"), Registerer: b.registry, Delay: b.delay(), Sure: b.holdsLeaderLease,
 		OnLeadership: b.onLeadership, CleanInterval: b.cfg.Storage.CompactionInterval.Std(), CleanRate: b.cfg.Storage.CompactionRate.Int64(),
 		FollowerReads: c.FollowerReads(), IsolatedWrites: c.IsolatedWrites, OnCommit: b.delays.observeCommit,
@@ -331,7 +331,7 @@ func (b *Broker) openReplicas() error {
 // dialer opens connections for fetching. Each belongs to its fetcher, not to the pool.
 func (b *Broker) dialer() func(context.Context, int32) (replica.Conn, error) {
 	return func(ctx context.Context, node int32) (replica.Conn, error) {
-		conn, err := b.dialNode(ctx, node, "fetcher")
+		conn, err := b.dialNode(ctx, node, "fetcher", replica.BufferedBytes(b.fetchMaxBytes()))
 		if err != nil {
 			return nil, err
 		}
@@ -339,13 +339,19 @@ func (b *Broker) dialer() func(context.Context, int32) (replica.Conn, error) {
 	}
 }
 
-// dialNode opens a connection to a node's inter-broker listener. role is the first part of the client id.
-func (b *Broker) dialNode(ctx context.Context, node int32, role string) (*rpc.Conn, error) {
+func (b *Broker) fetchMaxBytes() int32 {
+	return int32(min(b.cfg.Replication.FetchMaxBytes.Int64(), maxFetchBytes))
+}
+
+// dialNode opens a connection to a node's inter-broker listener. role is the first part of the client id. See rpc.Options for
+// maxUnreleased.
+func (b *Broker) dialNode(ctx context.Context, node int32, role string, maxUnreleased int64) (*rpc.Conn, error) {
 	addr, err := b.address(node)
 	if err != nil {
 		return nil, err
 	}
 	opt := rpc.Options{ClientID: fmt.Sprintf("%s-%d", role, b.cfg.Node.ID), Secret: b.secret, TLS: b.nodes, Timeout: requestTimeout}
+	opt.MaxUnreleased = maxUnreleased
 	return rpc.DialNode(ctx, addr, b.controller.Image().ClusterID(), node, opt)
 }
 

@@ -172,7 +172,7 @@ func (p *Partition) appended(b *appendRequest, info logstore.AppendInfo, acks in
 // refreshLastFetch updates the last fetch time of followers whose incremental fetches omit this partition. The caller holds mu.
 func (p *Partition) refreshLastFetch(l *partition.Leader) {
 	for _, sp := range p.followers {
-		if sp.armed.Load() {
+		if sp.armed.Load() && !sp.unreported.Load() {
 			l.Heard(sp.session.replica, sp.session.brokerEpoch, sp.session.lastFetch())
 		}
 	}

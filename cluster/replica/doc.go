@@ -25,7 +25,8 @@
 // A consumer's fetch (fetch.go) reads when its connection is ready to respond, and waits on its partitions. A follower's fetch
 // (follower_session.go) belongs to a fetch session: its offsets are recorded at once (Partition.Follow), and it is delayed until a
 // partition has data (Partition.Serve, serve.go). The other end is the fetcher (fetcher.go), one for each leader node: it builds
-// requests (Partition.Next) and passes responses to Partition.Answer (follow.go).
+// requests (Partition.Next) and passes responses to Partition.Answer (follow.go). A distant follower keeps several requests in flight
+// (round_trip.go), and the leader streams to it without waiting for its positions (stream.go).
 //
 // With Options.FollowerReads a leader redirects a consumer to a follower in its rack, which serves it through the same read, or redirects
 // it back (follower_reads.go).

@@ -18,16 +18,13 @@ import (
 )
 
 const (
-	retryMin        = 20 * time.Millisecond
-	retryMax        = time.Second
-	responseTimeout = 10 * time.Second // in addition to MaxWait; then the connection is closed
-	dialTimeout     = 2 * time.Second
-	maxInFlight     = 2
-	fetchOpenEpoch  = 0
+	retryMin       = 20 * time.Millisecond
+	retryMax       = time.Second
+	fetchOpenEpoch = 0
 )
 
 // fetcher fetches everything that this node follows from one leader node, over one connection and one fetch session. Its goroutine
-// (run) only calls steps: build a request, handle a response.
+// (fetcher_connection.go) only calls steps: build a request, handle a response.
 type fetcher struct {
 	m      *Manager
 	leader int32
@@ -43,6 +40,7 @@ type fetcher struct {
 	dirty     []*fetchedPartition // to include in the next request
 	forgotten []record.PartitionID
 	flushes   []*fetchedPartition // flushed offsets to acknowledge
+	roundTrip roundTripEstimator  // of the current connection
 }
 
 // fetchedPartition is one partition of a fetcher. Under fetcher.mu.
@@ -53,10 +51,15 @@ type fetchedPartition struct {
 	acks      bool      // in flushes
 	notBefore time.Time // earliest time to fetch it
 	behindHW  bool      // as of the last response
-	busy      bool      // an asynchronous append is running; fetch again after it
+	busy      int       // entries that wait for an asynchronous append
+	streaming bool      // its last position belonged to a stream, and the next one may too
+	window    streamWindow
 
 	pace *copyPace // set once a copyLimit applies
 }
+
+// awaitsAppend reports whether requests must omit the partition: only a stream's report may have a log end offset that is changing.
+func (fo *fetchedPartition) awaitsAppend() bool { return fo.busy > 0 && !fo.streaming }
 
 func newFetcher(m *Manager, leader int32) *fetcher {
 	return &fetcher{m: m, leader: leader, woken: loop.NewWaker(), created: m.now(), parts: make(map[record.PartitionID]*fetchedPartition)}
@@ -71,7 +74,29 @@ func (f *fetcher) add(p *Partition) {
 		fo = &fetchedPartition{p: p, inSession: fo != nil && fo.inSession}
 		f.parts[p.id] = fo
 	}
+	fo.streaming = false
 	f.schedule(fo, time.Time{})
+}
+
+// find returns a partition, nil if it is not followed, and whether entries of it wait for an asynchronous append.
+func (f *fetcher) find(id record.PartitionID) (fo *fetchedPartition, busy bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	fo = f.parts[id]
+	return fo, fo != nil && fo.busy > 0
+}
+
+// window returns how many requests should be in flight.
+func (f *fetcher) window() int {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return windowFor(f.roundTrip.estimate())
+}
+
+func (f *fetcher) observeRoundTrip(sample time.Duration, now time.Time) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	f.roundTrip.observe(sample, now)
 }
 
 // remove stops fetching a partition. idle reports whether nothing is left.
@@ -105,25 +130,33 @@ type session struct {
 	seq   int64 // of the last request; see Manager.requests
 }
 
-// build returns the next request. due is when a delayed partition becomes ready; zero if none is delayed.
-func (f *fetcher) build(s *session, now time.Time) (req *kmsg.FetchRequest, due time.Time) {
+// opening reports whether the leader has yet to name the session. Until then only the first request may be in flight.
+func (s *session) opening() bool { return s.id == 0 }
+
+// includedPartition is a partition of the request that is being built.
+type includedPartition struct {
+	p        *Partition
+	mode     fetchMode
+	maxBytes int32
+}
+
+// build returns the session's next request.
+func (f *fetcher) build(s *session, now time.Time) *kmsg.FetchRequest {
 	throttleDelay := f.m.fetching.wait(now)
 	f.mu.Lock()
+	roundTrip := f.roundTrip.estimate()
+	window := windowFor(roundTrip)
 	dirty, kept := f.dirty, f.dirty[:0:0]
-	var included []*fetchedPartition
+	included := make([]includedPartition, 0, len(dirty))
 	for _, fo := range dirty {
 		switch {
 		case f.parts[fo.p.id] != fo:
-		case fo.busy:
+		case fo.awaitsAppend(), !f.ready(fo, now, throttleDelay):
 			kept = append(kept, fo)
-		case !f.ready(fo, now, throttleDelay):
-			kept = append(kept, fo)
-			if due.IsZero() || fo.notBefore.Before(due) {
-				due = fo.notBefore
-			}
 		default:
 			fo.dirty, fo.inSession = false, true
-			included = append(included, fo)
+			mode, maxBytes := f.nextMode(fo, window)
+			included = append(included, includedPartition{fo.p, mode, maxBytes})
 		}
 	}
 	f.dirty = kept
@@ -132,22 +165,25 @@ func (f *fetcher) build(s *session, now time.Time) (req *kmsg.FetchRequest, due 
 	f.mu.Unlock()
 
 	s.seq = f.m.requests.Add(1)
+	responseBytes := int64(f.m.opt.FetchMaxBytes) * int64(min(bufferedResponses, window)) / int64(window)
 	q := partition.FetchRequest{
 		ReplicaID: f.m.opt.NodeID, BrokerEpoch: f.m.brokerEpoch(), Sequence: s.seq, SessionID: s.id, SessionEpoch: s.epoch,
-		MaxWait: f.m.opt.FetchWaitMax, MinBytes: 1, MaxBytes: f.m.opt.FetchMaxBytes, Forgotten: forgotten,
+		MaxWait: f.m.opt.FetchWaitMax, MinBytes: 1, MaxBytes: int32(max(1, responseBytes)), Forgotten: forgotten,
+		Window: int32(window), RoundTrip: roundTrip,
 	}
 	if s.epoch == fetchOpenEpoch {
 		q.MaxWait, q.Forgotten = 0, nil // return immediately: further requests need the session id
 	}
+	s.epoch = max(s.epoch+1, 1) // it wraps around
 	if len(included) > 0 {
 		q.Partitions = make([]partition.FetchPartition, 0, len(included))
 	}
-	for _, fo := range included {
-		if fp, ok := fo.p.Next(f.leader, s.seq, f.m.opt.PieceBytes); ok {
+	for _, x := range included {
+		if fp, ok := x.p.nextPosition(f.leader, s.seq, x.maxBytes, x.mode); ok {
 			q.Partitions = append(q.Partitions, fp)
 		}
 	}
-	return dialect.NewFetch(&q), due
+	return dialect.NewFetch(&q)
 }
 
 // hasUpdates reports whether a request could update or forget a partition now.
@@ -159,7 +195,7 @@ func (f *fetcher) hasUpdates(now time.Time) (updates bool, due time.Time) {
 		return true, due
 	}
 	for _, fo := range f.dirty {
-		if fo.busy {
+		if fo.awaitsAppend() {
 			continue
 		}
 		if f.ready(fo, now, throttleDelay) {
@@ -195,9 +231,10 @@ func (f *fetcher) reopen(s *session) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.forgotten = nil
+	f.roundTrip = roundTripEstimator{}
 	f.dropAcks()
 	for _, fo := range f.parts {
-		fo.inSession, fo.busy = false, false
+		fo.inSession, fo.streaming, fo.window = false, false, streamWindow{}
 		f.schedule(fo, fo.notBefore)
 	}
 }
@@ -221,31 +258,38 @@ func (f *fetcher) handleSmall(s *session, seq int64, resp *kmsg.FetchResponse, n
 	} else if n != seq {
 		return nil, fmt.Errorf("%w: it is for request %d, expected %d", errPeer, n, seq)
 	}
-	if s.epoch == fetchOpenEpoch+1 && s.id == 0 {
+	if s.opening() {
 		s.id = resp.SessionID
 	}
 	for i := range resp.Topics {
 		t := &resp.Topics[i]
 		for k := range t.Partitions {
 			a := &t.Partitions[k]
-			id := record.PartitionID{Topic: t.TopicID, Partition: a.Partition}
-			if len(a.RecordBatches) >= largeFetchBytes {
-				large = append(large, partitionResponse{id, a})
-			} else if err := f.handlePartition(seq, id, a, now); err != nil {
+			fo, busy := f.find(record.PartitionID{Topic: t.TopicID, Partition: a.Partition})
+			if fo == nil {
+				continue // no longer followed
+			}
+			if busy || len(a.RecordBatches) >= largeFetchBytes {
+				large = append(large, partitionResponse{fo, a})
+			} else if err := f.handlePartition(seq, fo, a, now); err != nil {
 				return nil, err
 			}
 		}
 	}
+	f.addBusy(large, 1)
 	f.responded.Store(int64(now.Sub(f.created)))
 	return large, nil
 }
 
-func (f *fetcher) handlePartition(seq int64, id record.PartitionID, a *kmsg.FetchResponseTopicPartition, now time.Time) error {
-	f.mu.Lock()
-	fo := f.parts[id]
-	f.mu.Unlock()
-	if fo == nil {
-		return nil // no longer followed
+// handlePartition processes one entry of the response to request number seq.
+func (f *fetcher) handlePartition(seq int64, fo *fetchedPartition, a *kmsg.FetchResponseTopicPartition, now time.Time) error {
+	id := fo.p.id
+	origin, err := dialect.FetchOrigin(a)
+	if err != nil {
+		return fmt.Errorf("%w: %w", errPeer, err)
+	}
+	if origin.Sequence != 0 {
+		seq = origin.Sequence
 	}
 	if a.ErrorCode != 0 || !f.m.admitCopy(id, int64(len(a.RecordBatches)), now) {
 		if again, n := fo.p.Refused(seq); again {
@@ -258,7 +302,11 @@ func (f *fetcher) handlePartition(seq int64, id record.PartitionID, a *kmsg.Fetc
 		return fmt.Errorf("%w: %w", errPeer, err)
 	}
 	start := fo.p.log.EndOffset()
+	result.Origin = origin
 	again, err := fo.p.Answer(seq, result, a.RecordBatches)
+	if origin.Sequence != 0 && len(a.RecordBatches) > 0 {
+		f.measureStream(fo, int64(len(a.RecordBatches)), now)
+	}
 	if _, limited := f.m.copyLimit(id); limited {
 		end := fo.p.log.EndOffset()
 		f.mu.Lock()
@@ -294,119 +342,5 @@ func (f *fetcher) scheduleAt(fo *fetchedPartition, notBefore time.Time) {
 	defer f.mu.Unlock()
 	if f.parts[fo.p.id] == fo {
 		f.schedule(fo, notBefore)
-	}
-}
-
-type inflightFetch struct {
-	seq  int64
-	call Call
-	sent time.Time
-}
-
-// run keeps a session with the leader until ctx ends.
-func (f *fetcher) run(ctx context.Context) {
-	s := &session{}
-	for wait := time.Duration(0); ; {
-		if !loop.Sleep(ctx, wait) {
-			return
-		}
-		dialing, cancel := context.WithTimeout(ctx, dialTimeout)
-		conn, err := f.m.opt.Dial(dialing, f.leader)
-		cancel()
-		if err == nil {
-			wait = 0
-			f.reopen(s)
-			err = f.runSession(ctx, conn, s)
-			_ = conn.Close() // the next session resends all state
-		}
-		if ctx.Err() != nil {
-			return
-		}
-		f.m.opt.Logger.Debug("connection to the leader failed: fetching again", "leader", f.leader, "err", err)
-		wait = min(max(2*wait, retryMin), retryMax/2)
-	}
-}
-
-// runSession fetches until the connection fails or ctx ends. To send updates without delay, it pipelines a second request, which makes
-// the leader complete the delayed one.
-func (f *fetcher) runSession(ctx context.Context, conn Conn, s *session) error {
-	var inflight []inflightFetch
-	var appender asyncTask
-	defer func() { _ = appender.wait() }()
-	timer := time.NewTimer(0)
-	defer timer.Stop()
-	for {
-		now := f.m.now()
-		updates, due := f.hasUpdates(now)
-		opening := s.epoch == fetchOpenEpoch+1 && s.id == 0
-		for ack := f.nextAck(s); ack != nil; ack = f.nextAck(s) {
-			if err := conn.Ack(ack); err != nil {
-				return err
-			}
-		}
-		if len(inflight) == 0 || updates && len(inflight) < maxInFlight && !opening {
-			var req *kmsg.FetchRequest
-			req, _ = f.build(s, now)
-			call, err := conn.Start(req)
-			if err != nil {
-				return err
-			}
-			if s.epoch++; s.epoch <= 0 {
-				s.epoch = 1
-			}
-			inflight = append(inflight, inflightFetch{s.seq, call, now})
-			continue
-		}
-		limit := inflight[0].sent.Add(f.m.opt.FetchWaitMax + responseTimeout)
-		if !due.IsZero() && due.Before(limit) {
-			limit = due
-		}
-		timer.Reset(max(0, limit.Sub(now)))
-		select {
-		case <-ctx.Done():
-			return ctx.Err()
-		case <-f.woken:
-		case <-timer.C:
-			if f.m.now().Sub(inflight[0].sent) > f.m.opt.FetchWaitMax+responseTimeout {
-				return fmt.Errorf("fetch from node %d timed out", f.leader)
-			}
-		case <-inflight[0].call.Done():
-			first := inflight[0]
-			inflight = inflight[1:]
-			resp, err := first.call.Wait(ctx)
-			if err != nil {
-				return err
-			}
-			if f.m.opt.Delay != nil && !loop.Sleep(ctx, f.m.opt.Delay()) {
-				first.call.Release()
-				return ctx.Err()
-			}
-			fetched, ok := resp.(*kmsg.FetchResponse)
-			if !ok {
-				return fmt.Errorf("%w: a %T", errPeer, resp)
-			}
-			large, err := f.handleSmall(s, first.seq, fetched, f.m.now())
-			if err == nil && len(large) > 0 {
-				err = appender.wait() // one at a time, to bound the response buffers held
-				f.setBusy(large, true)
-			}
-			if err != nil {
-				first.call.Release()
-				return err
-			}
-			if len(large) == 0 {
-				first.call.Release()
-				continue
-			}
-			appender.start(func() error {
-				defer first.call.Release()
-				return f.handleLarge(first.seq, large, f.m.now())
-			})
-		case err := <-appender.ended:
-			appender.ended = nil
-			if err != nil {
-				return err
-			}
-		}
 	}
 }

@@ -1,60 +1,88 @@
 package replica
 
 import (
+	"cmp"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"cordwood/logstore/record"
 )
 
 // largeFetchBytes is the size from which a partition's records are appended asynchronously, so that a busy topic does not delay the
-// acknowledgements of a quiet one with the same leader.
+// acknowledgements of a quiet one with the same leader. To keep their order, the partition's later entries follow them there.
 const largeFetchBytes = 128 << 10
 
 type partitionResponse struct {
-	id   record.PartitionID
+	fo   *fetchedPartition
 	resp *kmsg.FetchResponseTopicPartition
 }
 
-// handleLarge appends the partitions that handleSmall returned. It may run on another goroutine, after setBusy. An error closes the
-// connection.
+// handleLarge appends the partitions that handleSmall returned. It may run on another goroutine. An error closes the connection.
 func (f *fetcher) handleLarge(seq int64, large []partitionResponse, now time.Time) error {
-	defer f.setBusy(large, false)
+	defer f.addBusy(large, -1)
 	for _, x := range large {
-		if err := f.handlePartition(seq, x.id, x.resp, now); err != nil {
+		if fo, _ := f.find(x.fo.p.id); fo != x.fo {
+			continue // no longer followed
+		}
+		if err := f.handlePartition(seq, x.fo, x.resp, now); err != nil {
 			return err
 		}
 	}
 	return nil
 }
 
-// setBusy marks partitions that are being appended to. Requests omit them, since their log end offset is changing.
-func (f *fetcher) setBusy(large []partitionResponse, busy bool) {
+// addBusy counts entries that wait for handleLarge.
+func (f *fetcher) addBusy(large []partitionResponse, by int) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	for _, x := range large {
-		if fo := f.parts[x.id]; fo != nil {
-			fo.busy = busy
-		}
+		x.fo.busy += by
 	}
 }
 
-// asyncTask is a background task owned by one goroutine. The zero value is idle.
-type asyncTask struct{ ended chan error }
+// appendQueue runs tasks in the background, one after the other. It belongs to one goroutine. The zero value is empty.
+type appendQueue struct{ tasks []*appendTask }
 
-func (b *asyncTask) start(work func() error) {
-	ended := make(chan error, 1)
-	b.ended = ended
-	go func() { ended <- work() }()
+type appendTask struct {
+	done chan struct{}
+	err  error
 }
 
-// wait returns the task's error, or nil if none was started.
-func (b *asyncTask) wait() error {
-	if b.ended == nil {
+func (q *appendQueue) add(work func() error) {
+	var previous chan struct{}
+	if len(q.tasks) > 0 {
+		previous = q.tasks[len(q.tasks)-1].done
+	}
+	task := &appendTask{done: make(chan struct{})}
+	q.tasks = append(q.tasks, task)
+	go func() {
+		defer close(task.done)
+		if previous != nil {
+			<-previous
+		}
+		task.err = work()
+	}()
+}
+
+// oldestDone returns a channel that is closed when the oldest task has ended; nil if there is none.
+func (q *appendQueue) oldestDone() <-chan struct{} {
+	if len(q.tasks) == 0 {
 		return nil
 	}
-	err := <-b.ended
-	b.ended = nil
+	return q.tasks[0].done
+}
+
+// removeOldest waits for the oldest task and returns its error.
+func (q *appendQueue) removeOldest() error {
+	task := q.tasks[0]
+	q.tasks = q.tasks[1:]
+	<-task.done
+	return task.err
+}
+
+// shrinkTo waits until at most n tasks are left, and returns the first error.
+func (q *appendQueue) shrinkTo(n int) (err error) {
+	for len(q.tasks) > n {
+		err = cmp.Or(err, q.removeOldest())
+	}
 	return err
 }

@@ -13,6 +13,12 @@ import (
 
 // Next returns this partition's entry for fetch request seq to leader. ok is false if it does not fetch from that node now.
 func (p *Partition) Next(leader int32, seq int64, maxBytes int32) (fp partition.FetchPartition, ok bool) {
+	return p.nextPosition(leader, seq, maxBytes, fetchOnce)
+}
+
+// nextPosition is Next in any mode. A stream's number is that of the request that starts it, so that one comparison drops the entries of
+// all earlier positions and streams.
+func (p *Partition) nextPosition(leader int32, seq int64, maxBytes int32, mode fetchMode) (fp partition.FetchPartition, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	if !p.may(toFetch) || p.rec.Leader != leader {
@@ -20,8 +26,13 @@ func (p *Partition) Next(leader int32, seq int64, maxBytes int32) (fp partition.
 	}
 	end, own := p.log.EndOffset(), p.log.Compacted()
 	p.fetch.req = partition.FollowerRequest{LeaderEpoch: p.rec.LeaderEpoch, Base: end}
-	p.fetch.seq = seq
-	p.fetch.valid = true
+	continues := mode == continueStream && p.fetch.valid && p.fetch.stream != 0
+	if !continues {
+		p.fetch.seq, p.fetch.valid, p.fetch.stream = seq, true, 0
+		if mode != fetchOnce {
+			p.fetch.stream = seq
+		}
+	}
 	p.fetch.sentLogStart = p.log.StartOffset()
 	p.fetch.acked = partition.Position(p.rec, p.log)
 	return partition.FetchPartition{
@@ -36,6 +47,7 @@ func (p *Partition) Next(leader int32, seq int64, maxBytes int32) (fp partition.
 		Cleaned:            own.Cleaned,
 		Gone:               own.Gone,
 		ServesConsumers:    p.node.followerReads() && !p.fetch.unreadable,
+		Stream:             p.fetch.stream,
 	}, true
 }
 
@@ -58,8 +70,8 @@ func (p *Partition) NextAck(leader int32) (a partition.AckPosition, ok bool) {
 // errPeer is a protocol violation by the leader. It closes the connection.
 var errPeer = errors.New("the leader's response violates the protocol")
 
-// Answer handles the leader's response to request number seq. again reports whether the next request must include the partition. An
-// error closes the connection; the replica itself stays as it is.
+// Answer handles the leader's response to request number seq, or an entry of the stream with that number. again reports whether the next
+// request must include the partition. An error ends the stream; the replica itself stays as it is.
 func (p *Partition) Answer(seq int64, a partition.FollowerResponse, batches []byte) (again bool, err error) {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
@@ -71,13 +83,18 @@ func (p *Partition) Answer(seq int64, a partition.FollowerResponse, batches []by
 	rec := p.rec
 	j := partition.Judge(rec, p.fetch.req, a, p.log)
 	sentLogStart := p.fetch.sentLogStart
-	if j.Action != partition.ActAppend || len(batches) > 0 {
+	if j.Action != partition.ActAppend || len(batches) > 0 && p.fetch.stream == 0 {
 		p.fetch.valid = false
 	}
 	if p.node.followerReads() {
 		p.setFollower(partition.NextFollower(p.fetch.follower, j.Action, a, len(batches) > 0, p.log, p.node.now()))
 	}
 	p.mu.Unlock()
+	defer func() {
+		if err != nil {
+			p.endStream(seq)
+		}
+	}()
 
 	switch j.Action {
 	case partition.ActDrop:
@@ -129,6 +146,15 @@ func (p *Partition) Answer(seq int64, a partition.FollowerResponse, batches []by
 		p.maybeFlush()
 	}
 	return len(batches) > 0 || p.log.StartOffset() != sentLogStart || err != nil, err
+}
+
+// endStream drops the further entries of a stream. The next position starts a new one.
+func (p *Partition) endStream(number int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.fetch.stream == number {
+		p.fetch.valid = false
+	}
 }
 
 // appendFailed classifies an append error: invalid batches from the leader close the connection; the rest goes to logFailed.

@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"context"
 	"math/rand/v2"
 	"sync"
 	"sync/atomic"
@@ -13,7 +12,7 @@ import (
 )
 
 // followerSession is the leader's side of an incremental fetch session (KIP-227) with one follower. It caches each partition's fetch
-// position, so that requests carry only changes, and delays a request until a partition has something to return.
+// position, so that requests carry only changes, and delays a request until a partition has something to return (follower_response.go).
 type followerSession struct {
 	replica     int32
 	brokerEpoch int64
@@ -26,8 +25,11 @@ type followerSession struct {
 	next    int32                                    // session epoch of the next request
 	parts   map[record.PartitionID]*sessionPartition // nil once the session is closed
 	ready   []*sessionPartition                      // may have something to return, oldest first
-	current *followerFetch                           // the latest request; only it may return data
-	woken   loop.Waker                               // of current
+	arrived int64                                    // requests so far
+	window  int64                                    // how many of the latest requests may return data; older ones return at once
+	woken   loop.Waker                               // of the request that is waiting for data
+	// nextResponse is when a response may follow the previous one while the follower's requests run short.
+	nextResponse time.Time
 }
 
 // sessionPartition is one partition of a followerSession.
@@ -35,13 +37,17 @@ type sessionPartition struct {
 	session *followerSession
 	id      record.PartitionID
 	// armed means that the follower is waiting on this partition. Returning records, a diverging epoch, a reset or an error clears it until
-	// the follower sends a new position.
+	// the follower sends a new position. A stream stays armed after records.
 	armed atomic.Bool
+	// unreported means that the follower has yet to report records of its stream.
+	unreported atomic.Bool
 
 	// Guarded by followerSession.mu.
 	p           *Partition // nil if this node does not host it
 	fp          partition.FetchPartition
-	err         error // why the position was rejected
+	sequence    int64   // of the request that sent fp, or that started the stream
+	stream      *stream // nil unless fp belongs to one
+	err         error   // why the position was rejected
 	queued      bool
 	offsets     bool // only offsets changed, and a responseBuilder has deferred it
 	checked     bool // the first records served in this session have been verified
@@ -50,10 +56,6 @@ type sessionPartition struct {
 	sentStart   int64
 	sentSafe    int64
 }
-
-// offsetUpdateDelay is how long an offset-only update, such as a new high watermark, waits to piggyback on records. Each response costs
-// the follower another request.
-const offsetUpdateDelay = 5 * time.Millisecond
 
 func newFollowerSession(replica int32, brokerEpoch int64, now time.Time) *followerSession {
 	return &followerSession{replica: replica, brokerEpoch: brokerEpoch, id: 1 + rand.Int32N(1<<30), base: now, next: 1,
@@ -98,17 +100,26 @@ type followerFetch struct {
 	followerSession *followerSession
 	req             *partition.FetchRequest
 	err             error
-	deadline        time.Time
+	index           int64 // among the session's requests, from 1
+	arrived         time.Time
+	maxWait         time.Duration
 	woken           loop.Waker
 	sessionless     bool // the followerSession is temporary and ends with the response
 }
 
-// fetchFollower records a follower's fetch offsets and makes the request its session's current one.
+// superseded reports whether the request must return at once and without data, because the session has a window of newer ones or is
+// closed. The caller holds the session's mu.
+func (f *followerFetch) superseded() bool {
+	l := f.followerSession
+	return l.parts == nil || l.arrived-f.index >= l.window
+}
+
+// fetchFollower records a follower's fetch offsets and adds the request to its session.
 func (m *Manager) fetchFollower(req *partition.FetchRequest) partition.PendingFetch {
 	now := m.now()
 	// A follower configured to wait longer would look absent, and this leader would reject writes.
 	wait := min(req.MaxWait, m.opt.FetchWaitMax)
-	f := &followerFetch{m: m, req: req, deadline: now.Add(wait), woken: loop.NewWaker(), sessionless: req.SessionEpoch < 0}
+	f := &followerFetch{m: m, req: req, arrived: now, maxWait: wait, woken: loop.NewWaker(), sessionless: req.SessionEpoch < 0}
 	image := m.image()
 	if image == nil { // not started, so not a leader, whatever the follower's metadata says
 		f.err = partition.ErrNotLeader
@@ -134,15 +145,16 @@ func (m *Manager) fetchFollower(req *partition.FetchRequest) partition.PendingFe
 		f.err = partition.ErrSessionNotFound
 		return f
 	}
-	l.current = f
-	l.woken.Wake() // complete the previous request
-	l.woken = f.woken
+	l.arrived++
+	f.index = l.arrived
+	l.window = int64(min(max(req.Window, 1), maxWindow))
+	l.woken.Wake() // the oldest request may be superseded now
 	l.mu.Unlock()
 	for _, id := range req.Forgotten {
 		l.forget(id)
 	}
 	for i := range req.Partitions {
-		l.updatePartition(m, &req.Partitions[i], now)
+		l.updatePartition(m, &req.Partitions[i], req.Sequence, now)
 	}
 	return f
 }
@@ -168,7 +180,7 @@ func (m *Manager) resume(req *partition.FetchRequest) (*followerSession, error) 
 }
 
 // updatePartition caches the follower's position in one partition and passes it to the leader state. It does nothing on a closed session.
-func (l *followerSession) updatePartition(m *Manager, fp *partition.FetchPartition, now time.Time) {
+func (l *followerSession) updatePartition(m *Manager, fp *partition.FetchPartition, sequence int64, now time.Time) {
 	l.mu.Lock()
 	if l.parts == nil {
 		l.mu.Unlock()
@@ -201,9 +213,23 @@ func (l *followerSession) updatePartition(m *Manager, fp *partition.FetchPartiti
 		return
 	}
 	defer l.mu.Unlock()
+	if fp.Stream != 0 && fp.Stream == sp.fp.Stream {
+		sp.stream.report(fp.FetchOffset)
+		sp.sentHW = min(sp.sentHW, sp.stream.offset) // as in restart
+	} else {
+		sp.restart(fp, sequence)
+	}
+	sp.unreported.Store(sp.stream != nil && sp.stream.unreported > 0)
+	sp.fp, sp.err = *fp, err
+	l.queue(sp)
+}
+
+// restart makes the next entry continue from fp. The caller holds the session's mu.
+func (sp *sessionPartition) restart(fp *partition.FetchPartition, sequence int64) {
 	// If the fetch offset advanced, the follower applied the previous response, including its offsets. Otherwise it may have dropped it, so
-	// resend them.
-	if advanced := fp.FetchOffset > sp.fp.FetchOffset && fp.CurrentLeaderEpoch == sp.fp.CurrentLeaderEpoch; advanced {
+	// resend them. Of a stream it may have dropped any number of entries.
+	advanced := fp.FetchOffset > sp.fp.FetchOffset && fp.CurrentLeaderEpoch == sp.fp.CurrentLeaderEpoch
+	if advanced && sp.stream == nil {
 		sp.sentHW = min(sp.sentHW, fp.FetchOffset)
 		if fp.LogStartOffset < sp.sentStart {
 			sp.sentStart = -1 // sent, but not applied
@@ -211,9 +237,11 @@ func (l *followerSession) updatePartition(m *Manager, fp *partition.FetchPartiti
 	} else {
 		sp.sentHW, sp.sentStart, sp.sentSafe = -1, -1, -1
 	}
-	sp.fp, sp.err = *fp, err
+	sp.sequence, sp.stream = sequence, nil
+	if fp.Stream != 0 {
+		sp.sequence, sp.stream = fp.Stream, &stream{offset: fp.FetchOffset, epoch: fp.LastFetchedEpoch}
+	}
 	sp.armed.Store(true)
-	l.queue(sp)
 }
 
 func (l *followerSession) forget(id record.PartitionID) {
@@ -230,7 +258,7 @@ func (l *followerSession) forget(id record.PartitionID) {
 func (l *followerSession) close() {
 	l.mu.Lock()
 	parts := l.parts
-	l.parts, l.ready, l.current = nil, nil, nil
+	l.parts, l.ready = nil, nil
 	l.woken.Wake()
 	l.woken = nil
 	l.mu.Unlock()
@@ -246,222 +274,5 @@ func (sp *sessionPartition) end() {
 	sp.session.mu.Unlock()
 	if p != nil {
 		p.detach(sp)
-	}
-}
-
-// Wait returns as soon as a partition has records, an error or a divergence, and shortly after an offset-only update. Otherwise it
-// returns when MaxWait expires, a newer request arrives or ctx ends.
-func (f *followerFetch) Wait(ctx context.Context) partition.FetchResult {
-	if f.err != nil {
-		return partition.FetchResult{Err: f.err}
-	}
-	if f.sessionless {
-		defer f.followerSession.close()
-	}
-	g := responseBuilder{f: f, results: f.req.ResultBuffer[:0], remaining: int64(f.req.MaxBytes), deferOffsets: true}
-	timer := time.NewTimer(time.Until(f.deadline))
-	defer timer.Stop()
-	for shortened := false; !g.collect() && len(g.results) == 0; {
-		if len(g.offsets) > 0 && !shortened {
-			shortened = true
-			timer.Reset(min(offsetUpdateDelay, time.Until(f.deadline)))
-		}
-		select {
-		case <-f.woken:
-			continue
-		case <-timer.C:
-		case <-ctx.Done():
-		}
-		break
-	}
-	g.deferOffsets = false
-	g.requeue(g.offsets)
-	g.collect()
-	g.requeue(g.throttled)
-	r := partition.FetchResult{Answers: g.results}
-	if !f.sessionless {
-		r.SessionID = f.followerSession.id
-	}
-	if f.req.SessionEpoch <= 0 {
-		r.Answers = f.inOrder(g.results)
-	}
-	return r
-}
-
-// inOrder returns a result for every partition in request order, as a full fetch requires.
-func (f *followerFetch) inOrder(some []partition.FetchPartitionResult) []partition.FetchPartitionResult {
-	at := make(map[record.PartitionID]int, len(some))
-	for i := range some {
-		at[some[i].ID] = i
-	}
-	all := make([]partition.FetchPartitionResult, len(f.req.Partitions))
-	for i := range f.req.Partitions {
-		id := f.req.Partitions[i].ID
-		if k, ok := at[id]; ok {
-			all[i] = some[k]
-			delete(at, id)
-			continue
-		}
-		all[i].ID = id
-		if p := f.m.find(id); p != nil {
-			p.fillEmpty(&all[i])
-		} else {
-			setFetchError(&all[i], partition.ErrUnknownPartition)
-		}
-	}
-	return all
-}
-
-// responseBuilder assembles the response to a follower's fetch.
-type responseBuilder struct {
-	f            *followerFetch
-	results      []partition.FetchPartitionResult
-	remaining    int64 // bytes
-	deferOffsets bool  // collect offset-only updates in offsets instead of returning them
-	offsets      []*sessionPartition
-	throttled    []*sessionPartition // deferred to the next request
-}
-
-// requeue returns deferred partitions to the ready list.
-func (g *responseBuilder) requeue(kept []*sessionPartition) {
-	l := g.f.followerSession
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for _, sp := range kept {
-		sp.offsets = false
-		if l.parts[sp.id] == sp {
-			l.queue(sp)
-		}
-	}
-}
-
-// collect reads ready partitions up to the byte limit; the rest go first next time. It reports whether a newer request has superseded
-// this one.
-func (g *responseBuilder) collect() (superseded bool) {
-	var t partitionRead
-	for {
-		if ready, superseded := g.next(&t); !ready {
-			return superseded
-		}
-		a, throttled := t.read(g.f.m, g.remaining)
-		include, superseded := g.markSent(&t, &a)
-		if superseded {
-			release(a.Spans)
-			return true
-		}
-		if throttled {
-			g.throttled = append(g.throttled, t.sp)
-		}
-		if include {
-			n := spanBytes(a.Spans)
-			if n > 0 && t.p.sendsThrottled.Load() {
-				g.f.m.sending.record(n, g.f.m.now())
-			}
-			g.remaining -= n
-			g.results = append(g.results, a)
-		}
-	}
-}
-
-// partitionRead is a snapshot of a sessionPartition, so that the log can be read without the session lock.
-type partitionRead struct {
-	sp          *sessionPartition
-	p           *Partition
-	fp          partition.FetchPartition
-	err         error
-	check       bool // verify checksums
-	invalidated bool
-	hw          int64 // offsets last sent to the follower
-	start       int64
-	safe        int64
-}
-
-// next sets t to the partition that has been ready longest. It returns false if there is none or the response is full.
-func (g *responseBuilder) next(t *partitionRead) (ready, superseded bool) {
-	l := g.f.followerSession
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	for {
-		if l.current != g.f {
-			return false, true
-		}
-		if len(l.ready) == 0 || g.remaining <= 0 && len(g.results) > 0 {
-			return false, false
-		}
-		sp := l.ready[0]
-		l.ready[0] = nil
-		l.ready = l.ready[1:]
-		sp.queued = false
-		if l.parts[sp.id] == sp && sp.armed.Load() {
-			*t = partitionRead{sp: sp, p: sp.p, fp: sp.fp, err: sp.err, check: !sp.checked, invalidated: sp.invalidated,
-				hw: sp.sentHW, start: sp.sentStart, safe: sp.sentSafe}
-			return true, false
-		}
-	}
-}
-
-// read reads at most remaining bytes. throttled reports that records were withheld by the replication throttle.
-func (t *partitionRead) read(m *Manager, remaining int64) (a partition.FetchPartitionResult, throttled bool) {
-	a.ID = t.sp.id
-	err := t.err
-	if t.invalidated {
-		err = partition.ErrOffsetNotAvailable
-	}
-	if err == nil && m.throttleDelay(t.p, t.sp.session.replica) > 0 {
-		// Never throttle a follower at the high watermark: under the quorum rule commits may need it before it joins the ISR.
-		if leader := t.p.Place(&t.fp, &a); leader == nil || t.fp.FetchOffset < a.HighWatermark {
-			return a, leader != nil
-		}
-	}
-	if err == nil {
-		t.p.Serve(&t.fp, remaining, t.check, &a)
-		return a, false
-	}
-	setFetchError(&a, err)
-	if t.p != nil {
-		t.p.addLeaderHint(&a)
-	}
-	return a, false
-}
-
-// markSent records the offsets sent in a. include is false if a has no changes, or only deferred offset updates.
-func (g *responseBuilder) markSent(t *partitionRead, a *partition.FetchPartitionResult) (include, superseded bool) {
-	l, sp := g.f.followerSession, t.sp
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	records := len(a.Spans) > 0
-	switch {
-	case l.current != g.f:
-		if l.parts[sp.id] == sp {
-			l.queue(sp)
-		}
-		return false, true
-	case a.Err != nil || a.Reset || a.Diverging != nil || records:
-		sp.armed.Store(false)
-		sp.checked = sp.checked || records
-		sp.invalidated = sp.invalidated && !t.invalidated
-	case a.HighWatermark == t.hw && a.LogStartOffset == t.start && a.Safe == t.safe:
-		return false, false
-	case g.deferOffsets:
-		if !sp.offsets {
-			sp.offsets = true
-			g.offsets = append(g.offsets, sp)
-		}
-		return false, false
-	}
-	sp.sentHW, sp.sentStart, sp.sentSafe = a.HighWatermark, a.LogStartOffset, a.Safe
-	return true, false
-}
-
-func spanBytes(spans []record.Span) (n int64) {
-	for _, s := range spans {
-		n += s.Len
-	}
-	return n
-}
-
-func release(spans []record.Span) {
-	for _, s := range spans {
-		s.Release()
 	}
 }

@@ -78,7 +78,7 @@ func TestIgnoresRequestOfReplacedSession(t *testing.T) {
 	old, err := a.m.resume(&req)
 	require.NoError(t, err)
 	a.m.replaceFollowerSession(newFollowerSession(2, b.be, w.now))
-	require.NotPanics(t, func() { old.updatePartition(a.m, &req.Partitions[0], w.now) })
+	require.NotPanics(t, func() { old.updatePartition(a.m, &req.Partitions[0], req.Sequence, w.now) })
 	require.Empty(t, a.part().followers)
 	old.forget(req.Partitions[0].ID)
 }
@@ -119,5 +119,5 @@ func TestLeaderHoldsAFetchNoLongerThanItsOwnWait(t *testing.T) {
 	req := dialect.ReadFetch(follower.ask(1).req)
 	req.MaxWait = time.Hour
 	f := leader.m.Fetch(context.Background(), &req).(*followerFetch)
-	require.Equal(t, w.now.Add(leader.m.opt.FetchWaitMax), f.deadline)
+	require.Equal(t, w.now.Add(leader.m.opt.FetchWaitMax), f.begin(t.Context()))
 }

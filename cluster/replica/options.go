@@ -51,7 +51,7 @@ type Options struct {
 	LagMax        time.Duration // 10 s: how long an in-sync replica may stay behind
 	FetchWaitMax  time.Duration // 500 ms: how long a follower's fetch may wait at its leader
 	FetchMaxBytes int32         // 10 MiB: response size limit of a follower's fetch
-	PieceBytes    int32         // 256 KiB: the same per partition
+	PieceBytes    int32         // 256 KiB: the same per partition, and the least window of a stream
 	Workers       int           // 4: logs opened and created at the same time
 	CleanInterval time.Duration // 15 s: between scans for a log to compact
 	CleanRate     int64         // bytes per second that compaction may read and write; 0: no limit
@@ -61,7 +61,7 @@ type Options struct {
 	IsolatedWrites bool
 	// OnCommit receives the follower that completed a commit, and how long after its append. It must not block and may be nil.
 	OnCommit func(follower int32, waited time.Duration)
-	// Delay is how long this node waits before it handles a fetch response, for tests of slow replicas. nil: not at all.
+	// Delay is added to the round trip to every leader, for tests of distant replicas. It may be nil.
 	Delay func() time.Duration
 	// Sure reports whether this node holds the leader lease: it led the partition in that epoch at the last heartbeat response, and its
 	// broker session cannot have expired since. It must be safe for concurrent use. nil means always.

@@ -129,8 +129,9 @@ var errClosed = fmt.Errorf("%w: the node is shutting down", partition.ErrNotLead
 // fetchState is a follower's fetch position.
 type fetchState struct {
 	req          partition.FollowerRequest
-	seq          int64 // sequence number of req; older responses are dropped
-	valid        bool  // req is in flight
+	seq          int64 // sequence number of req, or of the request that started the stream; older responses are dropped
+	stream       int64 // seq, if req belongs to a stream; else 0
+	valid        bool  // req is in flight, or its stream has not ended
 	unreadable   bool  // a read for a consumer failed, so the replica is no read replica in this leader epoch
 	sentLogStart int64 // log start in that request
 	acked        int64 // position sent with that request or later

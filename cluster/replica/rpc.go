@@ -11,6 +11,9 @@ import (
 // RPC adapts a connection between nodes to Conn.
 func RPC(c *rpc.Conn) Conn { return rpcConn{c} }
 
+// BufferedBytes returns the rpc.Options.MaxUnreleased that such a connection needs for this Options.FetchMaxBytes.
+func BufferedBytes(fetchMaxBytes int32) int64 { return bufferedResponses * int64(fetchMaxBytes) }
+
 type rpcConn struct{ *rpc.Conn }
 
 func (c rpcConn) Start(req kmsg.Request) (Call, error) { return c.Conn.Start(req) }

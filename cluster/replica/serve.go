@@ -32,10 +32,15 @@ func (p *Partition) Follow(l *followerSession, fp *partition.FetchPartition, now
 func (p *Partition) Serve(fp *partition.FetchPartition, maxBytes int64, check bool, a *partition.FetchPartitionResult) {
 	leader := p.Place(fp, a)
 	end := p.log.EndOffset()
-	if leader == nil || fp.FetchOffset >= end {
+	windowFull := fp.Stream != 0 && fp.MaxBytes == 0
+	if leader == nil || fp.FetchOffset >= end || windowFull {
 		return
 	}
-	info, err := p.log.ReadReplica(fp.FetchOffset, int32(min(int64(fp.MaxBytes), maxBytes)), end)
+	read := p.log.ReadReplica
+	if fp.Stream != 0 {
+		read = p.log.ReadReplicaBatches
+	}
+	info, err := read(fp.FetchOffset, int32(min(int64(fp.MaxBytes), maxBytes)), end)
 	if err == nil && check {
 		_, err = p.verifyBatches(fp.FetchOffset, info.Spans)
 	}
@@ -63,6 +68,9 @@ func (p *Partition) Serve(fp *partition.FetchPartition, maxBytes int64, check bo
 		return
 	}
 	a.Spans = info.Spans
+	if fp.Stream != 0 {
+		a.End = info.End
+	}
 }
 
 // Place validates a follower's fetch position and fills in an error, a diverging epoch or the offsets. It returns the leader state only

@@ -18,7 +18,7 @@ import (
 // order. The simulation runs this very code. It belongs to one goroutine.
 type Steps struct {
 	*Manager
-	sessions map[int32]*session
+	sessions map[*fetcher]*session
 	pauses   []stepPause
 }
 
@@ -31,7 +31,7 @@ func NewSteps(opt Options) (*Steps, error) {
 	m.launch = func(f *fetcher) { f.cancel = func() {} }
 	m.flushes.launch = func() {}
 	m.calls.manual = true
-	return &Steps{Manager: m, sessions: make(map[int32]*session)}, nil
+	return &Steps{Manager: m, sessions: make(map[*fetcher]*session)}, nil
 }
 
 // Begin is Start without the loops.
@@ -79,15 +79,31 @@ func (s *Steps) Ask(leader int32) *StepFetch {
 	if f == nil {
 		return nil
 	}
-	ses := s.sessions[leader]
+	ses := s.sessions[f]
 	if ses == nil {
 		ses = &session{}
-		s.sessions[leader] = ses
+		s.sessions[f] = ses
 		f.reopen(ses)
 	}
-	req, _ := f.build(ses, s.now())
-	ses.epoch++
+	req := f.build(ses, s.now())
 	return &StepFetch{Leader: leader, Request: req, f: f, s: ses, seq: ses.seq}
+}
+
+// connection returns the fetcher of a leader and its session, which is nil before the first fetch.
+func (s *Steps) connection(leader int32) (*fetcher, *session) {
+	f := s.fetchers[leader]
+	return f, s.sessions[f]
+}
+
+// SetRoundTrip replaces the measured time to a leader, until the connection closes, and returns how many fetches may then be in flight.
+// It has no effect before the session is open.
+func (s *Steps) SetRoundTrip(leader int32, roundTrip time.Duration) (limit int) {
+	f, ses := s.connection(leader)
+	if ses == nil || ses.opening() {
+		return 1
+	}
+	f.roundTrip = roundTripEstimator{previous: roundTrip}
+	return inFlightLimit(f.window())
 }
 
 // Take handles a fetch response. An error closes the connection: call Break next.
@@ -97,8 +113,8 @@ func (s *Steps) Take(x *StepFetch, resp *kmsg.FetchResponse) error {
 
 // NextAck returns the next Ack for a leader, or nil. Send it after the fetches already returned by Ask.
 func (s *Steps) NextAck(leader int32) *partition.Ack {
-	f, ses := s.fetchers[leader], s.sessions[leader]
-	if f == nil || ses == nil {
+	f, ses := s.connection(leader)
+	if ses == nil {
 		return nil
 	}
 	return f.nextAck(ses)
@@ -113,12 +129,9 @@ func (s *Steps) TakeLate(x *StepFetch, resp *kmsg.FetchResponse) error {
 
 // Break closes the connection to a leader. The next fetch opens a new session; request numbers continue.
 func (s *Steps) Break(leader int32) {
-	f, ses := s.fetchers[leader], s.sessions[leader]
-	if f == nil || ses == nil {
-		delete(s.sessions, leader)
-		return
+	if f, ses := s.connection(leader); ses != nil {
+		f.reopen(ses)
 	}
-	f.reopen(ses)
 }
 
 // Replica returns the replica of a partition, nil if it is not hosted here.

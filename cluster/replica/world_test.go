@@ -306,8 +306,7 @@ func (n *member) ask(leader int32) *exchange {
 		n.sessions[leader] = s
 		f.reopen(s)
 	}
-	req, _ := f.build(s, n.w.now)
-	s.epoch++
+	req := f.build(s, n.w.now)
 	return &exchange{from: n, to: n.w.nodes[leader], be: n.be, f: f, s: s, seq: s.seq, req: req}
 }
 

@@ -79,6 +79,7 @@ type FollowerResponse struct {
 	LogStartEpoch int32
 	Whole, Gone   int64 // compaction offsets; see record.Compacted
 	Safe          int64 // below it every replica has compacted its log
+	Origin        Origin
 }
 
 // Action is what a follower does with a fetch response.
@@ -107,6 +108,9 @@ type Decision struct {
 // Judge decides how a follower handles a fetch response. rec is the partition record that the follower has applied.
 func Judge(rec *metadata.Partition, req FollowerRequest, a FollowerResponse, f Facts) Decision {
 	end := f.EndOffset()
+	if a.Origin.Sequence != 0 {
+		req.Base = a.Origin.Offset // a stream has moved on from the request
+	}
 	if req.LeaderEpoch != rec.LeaderEpoch || a.LeaderEpoch != rec.LeaderEpoch || req.Base != end {
 		return Decision{Action: ActDrop}
 	}

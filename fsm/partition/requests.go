@@ -78,6 +78,11 @@ type FetchRequest struct {
 	SessionEpoch int32
 	Forgotten    []record.PartitionID
 
+	// Window is how many requests a follower wants the leader to hold, and RoundTrip the time that it has measured. 0 from a follower
+	// that cannot stream.
+	Window    int32
+	RoundTrip time.Duration
+
 	// Legacy marks a consumer's Fetch v10 or below, whose client may not know control batches.
 	Legacy bool
 
@@ -101,6 +106,9 @@ type FetchPartition struct {
 	MaxBytes           int32
 	Cleaned            int64 // a follower's: how far it has compacted its log itself
 	Gone               int64 // a follower's: below it its log may lack tombstones
+	// Stream is 0 if a follower wants one response with records. Otherwise it wants up to MaxBytes beyond its latest position: a new
+	// number starts a stream at FetchOffset, and the same number reports progress.
+	Stream int64
 }
 
 // FetchPartitionResult is one partition of a fetch response, in request order. An incremental response to a follower has only the changed
@@ -125,6 +133,14 @@ type FetchPartitionResult struct {
 	Safe             int64                // for followers: below it every replica has compacted its log
 	Spans            []record.Span        // whole batches, possibly over several files; the receiver releases each once
 	Records          int64                // for consumers: the number of records in Spans
+	Origin           Origin               // for followers
+	End              int64                // for a stream: the offset after Spans
+}
+
+// Origin names the position that an entry of a response belongs to. It is zero if that is the latest one up to the response's request.
+type Origin struct {
+	Sequence int64 // of the request that sent the position or started the stream
+	Offset   int64 // from which the entry continues; a reset or divergence refers to it
 }
 
 // EpochEnd is a leader epoch with the end of its records, exclusive.
@@ -144,6 +160,8 @@ type FetchResult struct {
 	Err       error // fetch session error, which fails the whole request
 	SessionID int32 // of a follower's session; 0 none
 	Answers   []FetchPartitionResult
+	// Held is how long the leader held a request that has a Window; at least a microsecond. 0 for any other request.
+	Held time.Duration
 }
 
 // Release releases every span of the result. Some may have been released already.

@@ -24,6 +24,7 @@ func (f *fetchOp) followerResponse(res partition.FetchResult) transport.Response
 	hints := hintedLeaders{img: f.img, listener: f.listener}
 	a := dialect.FetchResponse{
 		Version: f.req.Version, ErrorCode: code(res.Err), SessionID: res.SessionID, Follower: true, Sequence: f.replicaReq.Sequence,
+		Held: res.Held,
 	}
 	a.Partitions = make([]dialect.FetchPart, len(res.Answers))
 	for i := range res.Answers {

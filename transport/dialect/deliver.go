@@ -17,7 +17,7 @@ func DeliverFetch(req *kmsg.FetchRequest, res *partition.FetchResult) (*kmsg.Fet
 	if err != nil {
 		return nil, err
 	}
-	a := FetchResponse{Version: req.Version, SessionID: res.SessionID, Follower: true, Sequence: sequence}
+	a := FetchResponse{Version: req.Version, SessionID: res.SessionID, Follower: true, Sequence: sequence, Held: res.Held}
 	for i := range res.Answers {
 		code := int16(0)
 		if res.Answers[i].Err != nil {

@@ -3,6 +3,7 @@ package dialect
 import (
 	"encoding/binary"
 	"fmt"
+	"math"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -27,6 +28,9 @@ func NewFetch(q *partition.FetchRequest) *kmsg.FetchRequest {
 	r.SessionID, r.SessionEpoch = q.SessionID, q.SessionEpoch
 	numbers := make(int64Fields, 0, 8*(1+2*len(q.Partitions)))
 	r.UnknownTags.Set(TagFetchSequence, numbers.next(q.Sequence))
+	if q.Window > 0 {
+		r.UnknownTags.Set(TagFetchWindow, appendNumbers(nil, int64(q.Window), q.RoundTrip.Microseconds()))
+	}
 	byTopic := make(map[record.TopicID]int)
 	for i := range q.Partitions {
 		p := &q.Partitions[i]
@@ -63,6 +67,9 @@ func newFetchPartition(p *partition.FetchPartition, numbers *int64Fields) kmsg.F
 	if p.ServesConsumers {
 		q.UnknownTags.Set(TagReadReplica, numbers.next(1))
 	}
+	if p.Stream != 0 {
+		q.UnknownTags.Set(TagFetchStream, numbers.next(p.Stream))
+	}
 	if p.Cleaned+p.Gone > 0 {
 		q.UnknownTags.Set(TagCompacted, appendNumbers(nil, p.Cleaned, p.Gone))
 	}
@@ -76,6 +83,11 @@ func ReadFetch(r *kmsg.FetchRequest) partition.FetchRequest {
 	q.SessionID, q.SessionEpoch = r.SessionID, r.SessionEpoch
 	if n, err := FetchSequence(&r.UnknownTags); err == nil {
 		q.Sequence = n
+	}
+	if b, ok := Field(&r.UnknownTags, TagFetchWindow); ok {
+		var window, micros int64
+		_ = readNumbers(b, &window, &micros) // without a window the follower is not offered streaming
+		q.Window, q.RoundTrip = int32(min(window, math.MaxInt32)), microseconds(micros)
 	}
 	total := 0
 	for i := range r.Topics {
@@ -133,6 +145,8 @@ func ReadFetchPartition(q *kmsg.FetchRequestTopicPartition) partition.FetchParti
 			p.JoinPE = int32(n)
 		case tag == TagReadReplica:
 			p.ServesConsumers = n == 1
+		case tag == TagFetchStream:
+			p.Stream = max(n, 0)
 		}
 	})
 	return p
@@ -168,6 +182,11 @@ func readNumbers(b []byte, to ...*int64) error {
 		*n = int64(binary.BigEndian.Uint64(b[8*i:]))
 	}
 	return nil
+}
+
+// microseconds converts a peer's non-negative number without overflow.
+func microseconds(n int64) time.Duration {
+	return time.Duration(min(n, time.Hour.Microseconds())) * time.Microsecond
 }
 
 func decodeInt64(b []byte) (int64, error) {

@@ -3,6 +3,7 @@ package dialect
 import (
 	"encoding/binary"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,6 +22,8 @@ type FetchResponse struct {
 	Sequence   int64       // request number of a follower; -1 none
 	Nodes      []FetchNode // endpoints for the leader hints
 	Partitions []FetchPart // adjacent partitions of a topic share one topic entry
+
+	Held time.Duration // see partition.FetchResult
 }
 
 // FetchNode is the endpoint of a leader named in a response.
@@ -60,6 +63,8 @@ type FetchState struct {
 	Reset         bool  // the follower's offset is below LogStart: empty the log and start there
 
 	Whole, Gone, Safe int64 // compaction offsets; see TagCompacted in tags.go
+
+	Origin partition.Origin
 }
 
 // Cut is a position in an encoded response at which file ranges are inserted.
@@ -73,7 +78,7 @@ func NewFetchPart(a *partition.FetchPartitionResult, code int16) FetchPart {
 	p := FetchPart{
 		ID: a.ID, ErrorCode: code, HighWatermark: -1, LastStableOffset: -1, LogStartOffset: -1, Leader: -1, LeaderEpoch: -1,
 		State: FetchState{LeaderEpoch: a.LeaderEpoch, LogStart: a.LogStartOffset, LogStartEpoch: a.LogStartEpoch, Reset: a.Reset,
-			Whole: a.Whole, Gone: a.Gone, Safe: a.Safe},
+			Whole: a.Whole, Gone: a.Gone, Safe: a.Safe, Origin: a.Origin},
 	}
 	if a.Err != nil {
 		return p
@@ -118,6 +123,24 @@ func FetchSequence(tags *kmsg.Tags) (int64, error) {
 		return 0, fmt.Errorf("%w: field %d is missing", ErrMalformed, TagFetchSequence)
 	}
 	return decodeInt64(b)
+}
+
+// FetchHeld returns how long the leader held a follower's request. ok is false if the leader does not stream.
+func FetchHeld(resp *kmsg.FetchResponse) (held time.Duration, ok bool) {
+	var micros int64
+	b, ok := Field(&resp.UnknownTags, TagFetchWindow)
+	if !ok || readNumbers(b, &micros) != nil {
+		return 0, false
+	}
+	return microseconds(micros), true
+}
+
+// FetchOrigin returns the position that a leader's entry belongs to, also if the entry is an error.
+func FetchOrigin(p *kmsg.FetchResponseTopicPartition) (o partition.Origin, err error) {
+	if b, ok := Field(&p.UnknownTags, TagFetchStream); ok {
+		err = readNumbers(b, &o.Sequence, &o.Offset)
+	}
+	return o, err
 }
 
 // Encode returns the response without its records, and the positions at which to insert them. The cuts hold every non-empty span.
@@ -245,7 +268,8 @@ func (e *fetchEncoder) partitionTags(p *FetchPart) {
 	count := 0
 	hint := p.Leader != -1 || p.LeaderEpoch != -1
 	compacted := e.follower && p.State.Whole+p.State.Gone+p.State.Safe > 0
-	for _, there := range []bool{p.Diverging != nil, hint, e.follower, compacted} {
+	origin := p.State.Origin.Sequence != 0
+	for _, there := range []bool{p.Diverging != nil, hint, e.follower, compacted, origin} {
 		if there {
 			count++
 		}
@@ -271,6 +295,10 @@ func (e *fetchEncoder) partitionTags(p *FetchPart) {
 		e.tag(TagCompacted, 3*8)
 		e.b = appendNumbers(e.b, p.State.Whole, p.State.Gone, p.State.Safe)
 	}
+	if origin {
+		e.tag(TagFetchStream, 2*8)
+		e.b = appendNumbers(e.b, p.State.Origin.Sequence, p.State.Origin.Offset)
+	}
 }
 
 // tag begins a tagged field of size bytes.
@@ -279,13 +307,16 @@ func (e *fetchEncoder) tag(number uint32, size int) {
 	e.b = kbin.AppendUvarint(e.b, uint32(size))
 }
 
-// responseTags writes NodeEndpoints and the follower's request number.
+// responseTags writes NodeEndpoints, the follower's request number and how long the request was held.
 func (e *fetchEncoder) responseTags(a *FetchResponse) {
 	count := byte(0)
 	if len(a.Nodes) > 0 {
 		count++
 	}
 	if a.Sequence != -1 {
+		count++
+	}
+	if a.Held > 0 {
 		count++
 	}
 	e.b = append(e.b, count)
@@ -305,6 +336,10 @@ func (e *fetchEncoder) responseTags(a *FetchResponse) {
 	if a.Sequence != -1 {
 		e.tag(TagFetchSequence, 8)
 		e.b = binary.BigEndian.AppendUint64(e.b, uint64(a.Sequence))
+	}
+	if a.Held > 0 {
+		e.tag(TagFetchWindow, 8)
+		e.b = appendNumbers(e.b, a.Held.Microseconds())
 	}
 }
 

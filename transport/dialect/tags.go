@@ -8,6 +8,8 @@ const (
 	TagJoinPE        uint32 = 10003
 	TagCompacted     uint32 = 10004
 	TagReadReplica   uint32 = 10005
+	TagFetchWindow   uint32 = 10006
+	TagFetchStream   uint32 = 10007
 
 	TagRegistration      uint32 = 10010
 	TagHeartbeat         uint32 = 10011
@@ -88,6 +90,12 @@ var fields = []privateField{
 			"there; response: the offset at which a replica is complete, below which offset tombstones may be missing, and below which one " +
 			"every replica has cleaned its log"},
 	{TagReadReplica, "Fetch", "request", "partition", "1 if the follower serves consumers, int64; absent: the leader redirects none to it"},
+	{TagFetchWindow, "Fetch", "both", "",
+		"int64 each; request: how many requests the leader should hold, the round-trip time in microseconds; response: how many " +
+			"microseconds the leader held the request. Absent: the node does not stream"},
+	{TagFetchStream, "Fetch", "both", "partition",
+		"int64 each; request: the stream's number, absent for a single response; response: the sequence number of the request that started " +
+			"the stream or sent the position, and the offset that the entry continues from"},
 
 	{TagRegistration, "BrokerRegistration", "request", "",
 		"JSON: earlier incarnations, clean flag, raft address, directory id, metadata levels"},

@@ -1,0 +1,187 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/cluster/loop"
+	"cordwood/transport/dialect"
+)
+
+const (
+	responseTimeout = 10 * time.Second // in addition to MaxWait; then the connection is closed
+	dialTimeout     = 2 * time.Second
+)
+
+// run keeps a session with the leader until ctx ends.
+func (f *fetcher) run(ctx context.Context) {
+	s := &session{}
+	for wait := time.Duration(0); ; {
+		if !loop.Sleep(ctx, wait) {
+			return
+		}
+		dialing, cancel := context.WithTimeout(ctx, dialTimeout)
+		conn, err := f.m.opt.Dial(dialing, f.leader)
+		cancel()
+		if err == nil {
+			wait = 0
+			f.reopen(s)
+			c := &fetchConnection{f: f, conn: conn, session: s}
+			err = c.run(ctx)
+			_ = conn.Close() // the next session resends all state
+		}
+		if ctx.Err() != nil {
+			return
+		}
+		f.m.opt.Logger.Debug("connection to the leader failed: fetching again", "leader", f.leader, "err", err)
+		wait = min(max(2*wait, retryMin), retryMax/2)
+	}
+}
+
+// fetchConnection is one connection of a fetcher, with its fetch session. It belongs to the fetcher's goroutine.
+type fetchConnection struct {
+	f        *fetcher
+	conn     Conn
+	session  *session
+	inflight []inflightFetch // oldest first
+	appends  appendQueue
+	// responded is when the last response was handled. The leader holds its requests one after the other, so a timeout counts from then.
+	responded time.Time
+}
+
+type inflightFetch struct {
+	seq     int64
+	call    Call
+	sent    time.Time
+	arrived time.Time // zero until the call is done
+}
+
+// run fetches until the connection fails or ctx ends.
+func (c *fetchConnection) run(ctx context.Context) error {
+	defer func() { _ = c.appends.shrinkTo(0) }()
+	timer := time.NewTimer(0)
+	defer timer.Stop()
+	for {
+		due, err := c.send()
+		if err != nil {
+			return err
+		}
+		oldest, now := &c.inflight[0], c.f.m.now()
+		done, wake := oldest.call.Done(), c.deadline()
+		if !oldest.arrived.IsZero() {
+			done, wake = nil, oldest.arrived.Add(c.injectedDelay())
+			if !wake.After(now) {
+				if err := c.receive(ctx); err != nil {
+					return err
+				}
+				continue
+			}
+		}
+		if !due.IsZero() && due.Before(wake) {
+			wake = due
+		}
+		timer.Reset(max(0, wake.Sub(now)))
+		select {
+		case <-ctx.Done():
+			return ctx.Err()
+		case <-c.f.woken:
+		case <-done:
+			oldest.arrived = c.arrivalOf(oldest.call)
+		case <-c.appends.oldestDone():
+			if err := c.appends.removeOldest(); err != nil {
+				return err
+			}
+		case <-timer.C:
+			if oldest.arrived.IsZero() && c.f.m.now().After(c.deadline()) {
+				return fmt.Errorf("fetch from node %d timed out", c.f.leader)
+			}
+		}
+	}
+}
+
+// send sends acknowledgements and changed positions, and fills the window. due is when a delayed partition becomes ready; zero if none is
+// delayed.
+func (c *fetchConnection) send() (due time.Time, err error) {
+	for {
+		for ack := c.f.nextAck(c.session); ack != nil; ack = c.f.nextAck(c.session) {
+			if err := c.conn.Ack(ack); err != nil {
+				return due, err
+			}
+		}
+		now := c.f.m.now()
+		updates, due := c.f.hasUpdates(now)
+		if !c.needsRequest(updates) {
+			return due, nil
+		}
+		call, err := c.conn.Start(c.f.build(c.session, now))
+		if err != nil {
+			return due, err
+		}
+		c.inflight = append(c.inflight, inflightFetch{seq: c.session.seq, call: call, sent: c.f.m.now()})
+	}
+}
+
+func (c *fetchConnection) needsRequest(hasUpdates bool) bool {
+	if c.session.opening() {
+		return len(c.inflight) == 0
+	}
+	window := c.f.window()
+	return len(c.inflight) < window || hasUpdates && len(c.inflight) < inFlightLimit(window)
+}
+
+// deadline returns when the oldest request times out.
+func (c *fetchConnection) deadline() time.Time {
+	since := c.inflight[0].sent
+	if c.responded.After(since) {
+		since = c.responded
+	}
+	return since.Add(c.f.m.opt.FetchWaitMax + responseTimeout)
+}
+
+// arrivalOf returns when the response of a completed call began to arrive, which is independent of its size.
+func (c *fetchConnection) arrivalOf(call Call) time.Time {
+	if timed, ok := call.(interface{ Arrived() time.Time }); ok && !timed.Arrived().IsZero() {
+		return timed.Arrived()
+	}
+	return c.f.m.now()
+}
+
+// injectedDelay is Options.Delay. Like distance, it delays every response from its own arrival, and nothing else waits for it.
+func (c *fetchConnection) injectedDelay() time.Duration {
+	if c.f.m.opt.Delay == nil {
+		return 0
+	}
+	return c.f.m.opt.Delay()
+}
+
+// receive handles the response to the oldest request.
+func (c *fetchConnection) receive(ctx context.Context) error {
+	x := c.inflight[0]
+	c.inflight = c.inflight[1:]
+	resp, err := x.call.Wait(ctx)
+	if err != nil {
+		return err
+	}
+	fetched, ok := resp.(*kmsg.FetchResponse)
+	if !ok {
+		return fmt.Errorf("%w: a %T", errPeer, resp)
+	}
+	if held, ok := dialect.FetchHeld(fetched); ok {
+		c.f.observeRoundTrip(x.arrived.Sub(x.sent)-held+c.injectedDelay(), x.arrived)
+	}
+	large, err := c.f.handleSmall(c.session, x.seq, fetched, c.f.m.now())
+	if len(large) == 0 {
+		x.call.Release()
+	} else {
+		c.appends.add(func() error {
+			defer x.call.Release()
+			return c.f.handleLarge(x.seq, large, c.f.m.now())
+		})
+		err = c.appends.shrinkTo(c.f.window()) // bounds the responses that are held
+	}
+	c.responded = c.f.m.now()
+	return err
+}

@@ -1,0 +1,158 @@
+package replica
+
+import (
+	"bytes"
+	"context"
+	"errors"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"go.uber.org/goleak"
+
+	"cordwood/fsm/metadata"
+	"cordwood/fsm/partition"
+	"cordwood/logstore/record"
+	"cordwood/transport/dialect"
+)
+
+func TestWindowFollowsTheRoundTrip(t *testing.T) {
+	for roundTrip, want := range map[time.Duration][2]int{
+		0: {1, 2}, 999 * time.Microsecond: {1, 2}, 2 * time.Millisecond: {4, 6}, 70 * time.Millisecond: {32, maxInFlight},
+	} {
+		window := windowFor(roundTrip)
+		require.Equal(t, want, [2]int{window, inFlightLimit(window)}, roundTrip)
+	}
+}
+
+func TestRoundTripEstimateIgnoresQueues(t *testing.T) {
+	var e roundTripEstimator
+	now := time.Unix(1, 0)
+	measure := func(samples ...time.Duration) time.Duration {
+		for _, sample := range samples {
+			now = now.Add(roundTripPeriod)
+			e.observe(sample*time.Millisecond, now)
+		}
+		return e.estimate() / time.Millisecond
+	}
+	require.EqualValues(t, 50, measure(50), "the first sample counts at once")
+	require.EqualValues(t, 20, measure(20, 90, 30))
+	require.EqualValues(t, 20, measure(70, 70, 70), "a measurement is not complete")
+	e.queueing = true
+	require.EqualValues(t, 20, measure(70), "a stream may have caused the delay")
+	require.EqualValues(t, 70, measure(70, 70, 70, 70))
+	require.EqualValues(t, 2, measure(2), "it falls at once")
+}
+
+// The link delivers the window in each round trip, up to its capacity.
+func TestStreamWindowSettlesNearTheCapacityOfTheLink(t *testing.T) {
+	const roundTrip, least, capacity = 20 * time.Millisecond, 256 << 10, 3 << 20
+	var w streamWindow
+	now := time.Unix(1, 0)
+	for range 8 {
+		now = now.Add(roundTrip + 1)
+		w.record(min(max(w.bytes, least), capacity), inSyncWindowGain, roundTrip, now)
+	}
+	require.InDelta(t, 2*capacity, w.bytes, 2)
+	w.record(100, inSyncWindowGain, roundTrip, now.Add(time.Hour))
+	require.InDelta(t, 1.5*capacity, w.bytes, 2, "a pause costs a quarter")
+}
+
+// distantFollower returns a world in which node 2 has a stream from node 1, with nothing in flight.
+func distantFollower(t *testing.T) (w *world, leader, follower *member) {
+	w = newWorld(t, 1, 2)
+	w.create(1, 1, 2)
+	w.replayAll()
+	leader, follower = w.nodes[1], w.nodes[2]
+	opening := follower.ask(1)
+	require.True(t, opening.serve() && opening.take())
+	f := follower.m.fetchers[1]
+	f.observeRoundTrip(2*time.Millisecond, w.now)
+	for _, fo := range f.parts {
+		f.add(fo.p)
+	}
+	x := follower.ask(1)
+	require.True(t, x.serve() && x.take())
+	return w, leader, follower
+}
+
+func TestLeaderHoldsAWindowOfRequests(t *testing.T) {
+	w, leader, follower := distantFollower(t)
+	var held []*followerFetch
+	for range 5 {
+		req := dialect.ReadFetch(follower.ask(1).req)
+		held = append(held, leader.m.Fetch(t.Context(), &req).(*followerFetch))
+	}
+	require.True(t, held[0].superseded())
+	require.False(t, held[1].superseded())
+
+	wait := leader.m.opt.FetchWaitMax
+	w.now = w.now.Add(wait)
+	require.Equal(t, w.now.Add(wait), held[1].begin(t.Context()), "the wait counts from the previous response")
+	w.now = w.now.Add(wait + 2*time.Millisecond)
+	require.Equal(t, w.now, held[2].begin(t.Context()), "no request has arrived for two waits")
+}
+
+func TestStreamsKeepTheOrderOfLargeAndSmallBatches(t *testing.T) {
+	defer goleak.VerifyNone(t)
+	for _, durability := range []metadata.Durability{metadata.DurabilityMemory, metadata.DurabilityDisk} {
+		t.Run(string(durability), func(t *testing.T) {
+			c := newLive(t, func(o *Options) {
+				o.LagMax, o.Delay = time.Minute, func() time.Duration { return 5 * time.Millisecond }
+			}, 1, 2)
+			c.createAs(metadata.RuleISR, durability, 2, []int32{1, 2})
+			c.write(0, 1, partition.AcksAll)
+			id := c.head(0).ID
+			var pending []partition.PendingProduce
+			for i := range 60 {
+				size := []int{10, largeFetchBytes, 10, 3 * largeFetchBytes}[i%4]
+				batch := record.NewBatch(0, record.NewRecord{Value: make([]byte, size)})
+				h, err := record.ParseHeader(batch)
+				require.NoError(t, err)
+				pending = append(pending, c.nodes[1].m.Produce(context.Background(), &partition.ProduceRequest{
+					Acks: partition.AcksAll, Timeout: time.Minute, Partitions: []partition.ProducePartition{{ID: id, Records: batch, Header: h}},
+				}))
+			}
+			for _, p := range pending {
+				require.NoError(t, p.Wait(context.Background())[0].Err)
+			}
+			require.True(t, bytes.Equal(rawLog(t, c.nodes[1].m.find(id)), rawLog(t, c.nodes[2].m.find(id))))
+			p := c.nodes[2].m.find(id)
+			p.mu.Lock()
+			defer p.mu.Unlock()
+			require.NotZero(t, p.fetch.stream)
+		})
+	}
+}
+
+func rawLog(t *testing.T, p *Partition) (all []byte) {
+	t.Helper()
+	for at, end := int64(0), p.log.EndOffset(); at < end; {
+		info, err := p.log.ReadReplicaBatches(at, 300<<10, end)
+		require.NoError(t, err)
+		for _, s := range info.Spans {
+			b := make([]byte, s.Len)
+			_, err := s.Src.ReadAt(b, s.Off)
+			require.NoError(t, err)
+			all = append(all, b...)
+		}
+		verified, err := p.verifyBatches(at, info.Spans)
+		require.NoError(t, err)
+		require.Equal(t, verified, info.End)
+		release(info.Spans)
+		at = info.End
+	}
+	return all
+}
+
+func TestAppendQueueRunsTasksInOrder(t *testing.T) {
+	var q appendQueue
+	var order []int
+	gate, failure := make(chan struct{}), errors.New("failed")
+	q.add(func() error { <-gate; order = append(order, 1); return failure })
+	q.add(func() error { order = append(order, 2); return nil })
+	close(gate)
+	require.Equal(t, failure, q.shrinkTo(0))
+	require.Equal(t, []int{1, 2}, order)
+	require.Nil(t, q.oldestDone())
+}
