@@ -7,6 +7,7 @@
 //
 //   - Run creates a World from a Profile, then draws one Action a step (run.go, profile.go, step.go).
 //   - Nodes and the controller act (node.go, control.go) and exchange messages (net.go), while clients write (clients.go).
+//   - In half of the schedules the followers are distant, and their leader streams to them (streams.go).
 //   - In some schedules the partition holds consumer groups, and whoever leads it coordinates them (groups.go).
 //   - In some, consumers fetch from the follower in their rack (follower_reads.go).
 //   - In some, a node's inter-broker port is blocked while its heartbeats arrive (reachability.go).

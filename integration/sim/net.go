@@ -49,6 +49,8 @@ type fetch struct {
 	from, to *node
 	be       int64 // of the follower's process
 	x        *replica.StepFetch
+	pending  partition.PendingFetch // once it has arrived
+	server   *replica.Steps         // the process at which it has arrived
 	resp     *kmsg.FetchResponse
 	broken   bool // its connection ended: it may still be served, but the answer reaches nobody
 }
@@ -84,16 +86,12 @@ func (w *World) lose(i int) {
 }
 
 // lose ends the connection of an acknowledgement, which can only get lost with it.
-func (a *ackFrame) lose() {
-	if a.from.up() && a.from.be == a.be {
-		a.from.m.Break(a.to.id)
-	}
-}
+func (a *ackFrame) lose() { a.from.w.closeConnection(a.from, a.be, a.to) }
 
 // broken ends the connection that a fetch uses.
 func (w *World) broken(f *fetch) {
-	if !f.broken && f.from.up() && f.from.be == f.be {
-		f.from.m.Break(f.to.id)
+	if !f.broken {
+		w.closeConnection(f.from, f.be, f.to)
 	}
 	f.broken = true
 }
@@ -105,12 +103,12 @@ func (w *World) deliver(i int) {
 		return // a connection keeps the order
 	}
 	switch {
-	case !w.healing && w.rng.IntN(20) == 0:
+	case !w.healing && w.rng.IntN(w.oneLostIn(m)) == 0:
 		w.count("lost message")
 		w.lose(i)
 		return
 	case m.fetch != nil:
-		w.moveFetch(i)
+		w.moveFetch(w.firstInStage(i))
 		return
 	case !w.healing && w.rng.IntN(10) == 0:
 		w.count("doubled message") // it stays on its way
@@ -177,20 +175,23 @@ func (w *World) acknowledge(n *node) {
 func (w *World) behind(i int) bool {
 	a := w.net[i].ack
 	return slices.ContainsFunc(w.net[:i], func(m *message) bool {
-		return m.fetch != nil && !m.fetch.broken && m.fetch.resp == nil && m.fetch.from == a.from && m.fetch.be == a.be && m.fetch.to == a.to
+		return m.fetch.uses(a.from, a.be, a.to) && m.fetch.stage() == requestInFlight
 	})
 }
 
-// sendFetches sends a node's next fetch to each of its leaders, if none is on its way.
+// sendFetches sends a node's next fetch to each of its leaders, unless enough are on their way.
 func (w *World) sendFetches(n *node) {
 	if !n.up() {
 		return
 	}
 	for _, leader := range n.m.Leaders() {
-		flying := slices.ContainsFunc(w.net, func(m *message) bool {
-			return m.fetch != nil && !m.fetch.broken && m.fetch.from == n && m.fetch.be == n.be && m.fetch.to.id == leader
-		})
-		if flying {
+		inFlight := 0
+		for _, m := range w.net {
+			if m.fetch.uses(n, n.be, w.node(leader)) {
+				inFlight++
+			}
+		}
+		if inFlight >= w.fetchLimit(n, leader) {
 			continue
 		}
 		if x := n.m.Ask(leader); x != nil {
@@ -225,6 +226,9 @@ func (w *World) moveFetch(i int) {
 			w.note("node %d: late answer: %v", f.from.id, err)
 		}
 		f.from.sendSessionUpdates()
+	case w.streams && f.stage() == requestInFlight && f.to.accepts() && (w.behindHeld(i) || w.chance(30)):
+		w.hold(f, w.rng.IntN(4) == 0)
+		f.to.sendSessionUpdates()
 	case f.resp == nil:
 		if !w.serve(f) {
 			w.broken(f)
@@ -241,14 +245,25 @@ func (w *World) serve(f *fetch) bool {
 	return f.to.accepts() && w.respond(f, w.rng.IntN(4) == 0)
 }
 
-// respond is serve at a running node. With piece the response holds one batch at most.
-func (w *World) respond(f *fetch, piece bool) bool {
+// hold lets a fetch arrive at a running node, which records its positions. With piece the response will hold one batch at most.
+func (w *World) hold(f *fetch, piece bool) {
 	req := dialect.ReadFetch(f.x.Request)
 	req.MaxWait = 0
 	if piece {
 		req.MaxBytes = 1
 	}
-	res := f.to.m.Fetch(context.Background(), &req).Wait(context.Background())
+	f.server, f.pending = f.to.m, f.to.m.Fetch(context.Background(), &req)
+}
+
+// respond is serve at a running node. See hold for piece.
+func (w *World) respond(f *fetch, piece bool) bool {
+	if f.pending == nil {
+		w.hold(f, piece)
+	}
+	if f.server != f.to.m {
+		return false // the process has ended since
+	}
+	res := f.pending.Wait(context.Background())
 	if res.Err != nil {
 		return false
 	}
@@ -270,6 +285,9 @@ func (w *World) applyResponse(f *fetch) {
 		w.broken(f)
 	}
 	w.count("answer")
+	if continuesStream(f) {
+		w.count("streamed ahead")
+	}
 	if p != nil {
 		if had && p.Log().EndOffset() == p.Log().StartOffset() {
 			w.count("started over")

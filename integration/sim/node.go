@@ -199,6 +199,9 @@ func (n *node) begin(s *starting) {
 func (n *node) newSteps(dir *logstore.Dir) (*replica.Steps, error) {
 	opt := replica.Options{NodeID: n.id, Dir: dir, Controller: noController{}, Dial: noDial, Config: n.w.logConfig, Now: n.w.clock,
 		FollowerReads: n.w.Profile.followerReads && !n.leaderReadsOnly}
+	if n.w.streams {
+		opt.PieceBytes = streamPieceBytes
+	}
 	if n.w.Profile.Groups {
 		n.groups, opt.OnLeadership = n.w.coordination(n), n.led
 	}

@@ -109,7 +109,7 @@ func Profiles() []Profile {
 		}
 		return with(all)
 	}
-	both := []string{"produce", "acked", "committed", "answer", "kill", "power loss"}
+	both := []string{"produce", "acked", "committed", "answer", "streamed ahead", "kill", "power loss"}
 	return append([]Profile{
 		{Name: "compaction", Nodes: 3, Replicas: 3, Compact: true, Steps: 900,
 			Weights: mix(map[Action]int{Clean: 50, Read: 60, Copy: 6, Restore: 3, Time: 60, Election: 6, Flush: 60, Unclean: 3}),

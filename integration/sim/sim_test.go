@@ -85,13 +85,26 @@ func TestRandomSchedulesKeepTheInvariants(t *testing.T) {
 	t.Logf("%d schedules, %d steps before the heal, %.0f steps a second", schedules, steps, float64(steps)/took.Seconds())
 	for i, p := range ps {
 		t.Logf("profile %s\n%s", p.Name, table(counts[i]))
-		if schedules < 30*len(ps) {
+		if schedules < 30*len(ps) || os.Getenv(mutantVariable) != "" {
 			continue
 		}
-		for _, class := range p.Expect {
-			if counts[i][class] == 0 {
-				t.Errorf("profile %s never came to %q", p.Name, class)
+		requireExpected(t, p, first+uint64(schedules), counts[i])
+	}
+}
+
+// extraSchedules is how many more schedules of a profile may run until a rare event that it expects has happened.
+const extraSchedules = 1000
+
+func requireExpected(t *testing.T, p Profile, first uint64, counts map[string]int) {
+	seed := first
+	for _, class := range p.Expect {
+		for ; counts[class] == 0 && seed < first+extraSchedules; seed++ {
+			if r := watched(seed, p, counts); r.Fault != "" {
+				t.Fatalf("%s\nrepeat with: make sim SEED=%d PROFILE=%q STEPS=%d", r.Fault, seed, p.Name, r.Steps+1)
 			}
+		}
+		if counts[class] == 0 {
+			t.Errorf("profile %s never came to %q", p.Name, class)
 		}
 	}
 }

@@ -41,6 +41,9 @@ type World struct {
 	healing bool
 	blocked map[[2]int32]bool // pairs from, to between which no message passes
 
+	streams   bool                    // followers are distant (streams.go)
+	distances map[int32]time.Duration // by follower
+
 	// These are set in a txnCluster.
 	onLeadership func(*node, replica.Leadership) // the partition belongs to __transaction_state
 	forward      func(line string)               // receives the trace
@@ -59,7 +62,8 @@ func newWorld(seed uint64, p Profile) *World {
 	w := &World{
 		Profile: p, Counts: map[string]int{}, rng: rand.New(rand.NewPCG(seed, 0x5eed)), now: time.UnixMilli(epochMilli),
 		st: metadata.NewState(), index: 10,
-		id: record.PartitionID{Topic: record.TopicID{1, 6: 0x40, 8: 0x80}},
+		id:      record.PartitionID{Topic: record.TopicID{1, 6: 0x40, 8: 0x80}},
+		streams: !p.Scripted && streamsIn(seed), distances: map[int32]time.Duration{},
 	}
 	w.shadow = shadow{acked: map[int64]int{}, leaders: map[int32]int32{}, written: map[epochOffset]int{}}
 	if p.Groups {

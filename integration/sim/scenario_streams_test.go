@@ -1,0 +1,245 @@
+package sim
+
+import (
+	"slices"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"cordwood/fsm/metadata"
+)
+
+// streamTo makes followers of A distant, and returns when each has a stream with nothing in flight.
+func streamTo(t *testing.T, w *World, ids ...int32) {
+	t.Helper()
+	committed(t, w, 1)
+	for _, id := range ids {
+		require.Greater(t, w.node(id).m.SetRoundTrip(A, 4*time.Millisecond), 8)
+	}
+	committed(t, w, 1)
+}
+
+// answered returns a follower's next fetch, whose response is on its way.
+func answered(t *testing.T, w *World, id int32) *fetch {
+	t.Helper()
+	f := w.nextFetch(id)
+	require.True(t, w.serveFetch(f))
+	return f
+}
+
+// streamed writes batches to A, and returns them with one response for each on its way to a follower.
+func streamed(t *testing.T, w *World, id int32, batches int) (written []*sent, responses []*fetch) {
+	t.Helper()
+	for range batches {
+		written = append(written, w.put(A, all))
+		f := answered(t, w, id)
+		require.NotEmpty(t, f.resp.Topics[0].Partitions[0].RecordBatches, "the leader does not wait for a new position")
+		responses = append(responses, f)
+	}
+	return written, responses
+}
+
+// deliverToFullDisk delivers a response that the follower cannot append, and lets its backoff pass.
+func deliverToFullDisk(t *testing.T, w *World, f *fetch) {
+	t.Helper()
+	before := w.end(f.from.id)
+	f.from.disk.SetCapacity(1)
+	w.deliverResponse(f)
+	require.Equal(t, before, w.end(f.from.id))
+	f.from.disk.SetCapacity(0)
+	w.pass(2 * time.Second)
+	f.from.dir.Tick(w.now)
+}
+
+func TestS170_RecordsInFlightDoNotCommit(t *testing.T) {
+	byDurability(t, Setup{Replicas: 2, KeepLeaders: true}, func(t *testing.T, w *World) {
+		streamTo(t, w, B)
+		written, responses := streamed(t, w, B, 3)
+		w.flushes(A)
+		var later []*fetch
+		for i, f := range responses {
+			require.False(t, written[i].acked())
+			w.deliverResponse(f)
+			w.node(B).replica().Flush()
+			later = append(later, answered(t, w, B))
+			require.True(t, written[i].acked(), "one round trip after it was sent")
+			require.Equal(t, w.end(B), w.hw(A))
+		}
+		for _, f := range later {
+			w.deliverResponse(f)
+		}
+	})
+}
+
+func TestS171_ReportOvertakenByDeleteRecordsResetsNothing(t *testing.T) {
+	play(t, Setup{Rule: metadata.RuleQuorum, KeepLeaders: true}, func(t *testing.T, w *World) {
+		streamTo(t, w, C)
+		_, responses := streamed(t, w, C, 3)
+		w.sync(B)
+		w.deliverResponse(responses[0])
+		report := w.nextFetch(C)
+		w.deliverResponse(responses[1])
+		start := w.end(C)
+		require.NoError(t, w.node(A).replica().RaiseStart(start))
+		require.True(t, w.serveFetch(report))
+		w.deliverResponse(responses[2])
+		w.deliverResponse(report)
+		require.Equal(t, w.end(A), w.end(C))
+		require.Equal(t, start, w.log(C).StartOffset())
+	})
+}
+
+func TestS172_FailedAppendStartsANewStream(t *testing.T) {
+	play(t, Setup{Replicas: 2, KeepLeaders: true}, func(t *testing.T, w *World) {
+		streamTo(t, w, B)
+		written, responses := streamed(t, w, B, 1)
+		deliverToFullDisk(t, w, responses[0])
+		w.sync(B)
+		require.True(t, written[0].acked())
+	})
+}
+
+// TestS173_NewStreamDoesNotWaitForOlderRequests: the rest of the old stream is dropped, and the new one begins in the response to a
+// request that is older than its position.
+func TestS173_NewStreamDoesNotWaitForOlderRequests(t *testing.T) {
+	play(t, Setup{Replicas: 2, KeepLeaders: true}, func(t *testing.T, w *World) {
+		streamTo(t, w, B)
+		_, responses := streamed(t, w, B, 2)
+		older := w.nextFetch(B)
+		w.hold(older, false)
+		deliverToFullDisk(t, w, responses[0])
+		end := w.end(B)
+		restart := w.nextFetch(B)
+		w.hold(restart, false)
+		w.deliverResponse(responses[1])
+		require.Equal(t, end, w.end(B))
+		require.True(t, w.serveFetch(older))
+		w.deliverResponse(older)
+		require.True(t, w.serveFetch(restart))
+		require.Empty(t, restart.resp.Topics)
+		require.Equal(t, w.end(A), w.end(B))
+	})
+}
+
+// TestS174_EntryAfterAGapIsDroppedWhole: no connection reorders responses, but the follower does not rely on that.
+func TestS174_EntryAfterAGapIsDroppedWhole(t *testing.T) {
+	play(t, Setup{Rule: metadata.RuleQuorum, KeepLeaders: true}, func(t *testing.T, w *World) {
+		streamTo(t, w, C)
+		end := w.end(C)
+		_, responses := streamed(t, w, C, 2)
+		require.NoError(t, w.node(C).m.Take(responses[1].x, responses[1].resp))
+		require.Equal(t, end, w.end(C))
+		w.sync(C)
+		require.Equal(t, w.end(A), w.end(C))
+	})
+}
+
+// TestS175_StreamToAnOldDiskStartsOver is S61 for a follower whose first accepted position starts a stream.
+func TestS175_StreamToAnOldDiskStartsOver(t *testing.T) {
+	compacted(t, func(t *testing.T, w *World) {
+		w.set(A, keyA)
+		w.sync(B, C)
+		w.node(C).replica().Flush()
+		w.node(C).copyDisk()
+		w.kill(C)
+		w.boot(C)
+		w.deletes(A, keyA)
+		w.sync(B, C)
+		w.roll()
+		w.forgets()
+		w.node(C).restoreDisk()
+		w.boot(C)
+		opening := answered(t, w, C)
+		opening.resp.Topics[0].Partitions[0].ErrorCode = -1
+		w.deliverResponse(opening)
+		require.Greater(t, w.node(C).m.SetRoundTrip(A, 4*time.Millisecond), 8)
+		w.pass(time.Second)
+		w.sync(C)
+		require.Equal(t, w.end(A), w.end(C))
+		require.Zero(t, w.value(C, keyA))
+	})
+}
+
+// steadyLoad writes to A every 100 ms. B is next to it, and C is 200 ms away in each direction.
+type steadyLoad struct {
+	requests, responses []*fetch // of C, in flight
+}
+
+// run goes on for a time, or until done returns true, and reports which.
+func (s *steadyLoad) run(t *testing.T, w *World, limit time.Duration, done func() bool) bool {
+	t.Helper()
+	const step, delay = 100 * time.Millisecond, 2
+	w.round(C) // opens its session
+	defer w.closeConnection(w.node(C), w.node(C).be, w.node(A))
+	w.node(C).m.SetRoundTrip(A, 2*delay*step)
+	for range limit / step {
+		w.pass(step)
+		w.put(A, all)
+		w.round(B)
+		w.round(B)
+		if len(s.responses) == delay {
+			w.deliverResponse(s.responses[0])
+			s.responses = s.responses[1:]
+		}
+		if len(s.requests) == delay {
+			require.True(t, w.serveFetch(s.requests[0]))
+			s.requests, s.responses = s.requests[1:], append(s.responses, s.requests[0])
+		}
+		s.requests = append(s.requests, w.nextFetch(C))
+		w.deliverAll()
+		w.learn()
+		if done() {
+			return true
+		}
+	}
+	return false
+}
+
+func TestS176_DistantFollowerStaysInSyncUnderSteadyLoad(t *testing.T) {
+	byRule(t, Setup{KeepLeaders: true}, func(t *testing.T, w *World) {
+		committed(t, w, 1)
+		left := new(steadyLoad).run(t, w, 25*time.Second, func() bool { return len(w.head().ISR) < 3 })
+		require.False(t, left)
+	})
+}
+
+// restartBehind restarts C outside the ISR.
+func restartBehind(t *testing.T, w *World) {
+	t.Helper()
+	committed(t, w, 1)
+	w.kill(C)
+	w.out(C)
+	w.learn()
+	w.put(A, all)
+	w.sync(B)
+	w.boot(C)
+	w.learn()
+	require.NotContains(t, w.head().ISR, C)
+}
+
+func TestS177_DistantFollowerJoinsUnderSteadyLoad(t *testing.T) {
+	byRule(t, Setup{KeepLeaders: true}, func(t *testing.T, w *World) {
+		restartBehind(t, w)
+		paused := false
+		joined := new(steadyLoad).run(t, w, 5*time.Second, func() bool {
+			paused = paused || w.hw(A) < w.end(A)
+			return slices.Contains(w.head().ISR, C)
+		})
+		require.True(t, joined)
+		require.Equal(t, w.head().Rule == metadata.RuleISR, paused, "only the isr rule waits for it")
+		require.True(t, w.trusted(C))
+	})
+}
+
+func TestS178_CommitsResumeIfAnAwaitedFollowerFails(t *testing.T) {
+	play(t, Setup{KeepLeaders: true}, func(t *testing.T, w *World) {
+		restartBehind(t, w)
+		require.True(t, new(steadyLoad).run(t, w, 5*time.Second, func() bool { return w.hw(A) < w.end(A) }))
+		w.kill(C)
+		w.pass(time.Second)
+		require.Less(t, w.hw(A), w.end(A))
+		w.pass(1100 * time.Millisecond)
+		require.Equal(t, w.end(A), w.hw(A))
+	})
+}

@@ -1,0 +1,103 @@
+package sim
+
+import (
+	"math/rand/v2"
+	"slices"
+	"time"
+
+	"cordwood/transport/dialect"
+)
+
+// In half of the random schedules of every profile the followers are distant: each keeps several fetches in flight, and its leader
+// streams. A fetch then moves in three steps, each in the order of its connection: it arrives, it is answered, and the response arrives.
+
+// streamPieceBytes is the window of a stream in those schedules: a few batches.
+const streamPieceBytes = 200
+
+// roundTrips are the distances of a follower. 0 also stands for a leader of a release that does not stream.
+var roundTrips = []time.Duration{0, time.Millisecond, time.Millisecond, 2 * time.Millisecond, 2 * time.Millisecond}
+
+// streamsIn decides by the seed alone, without a draw from the schedule's generator.
+func streamsIn(seed uint64) bool { return rand.New(rand.NewPCG(seed, 0x57)).IntN(2) == 0 }
+
+// fetchLimit returns how many fetches a node may have in flight to a leader. Now and then its distance changes.
+func (w *World) fetchLimit(n *node, leader int32) int {
+	if !w.streams {
+		return 1
+	}
+	if _, drawn := w.distances[n.id]; !drawn || w.chance(2) {
+		w.distances[n.id] = pick(w.rng, roundTrips...)
+	}
+	limit := n.m.SetRoundTrip(leader, w.distances[n.id])
+	if w.healing { // it delivers everything before the next fetch, and the network must not overflow
+		return min(limit, 2)
+	}
+	return limit
+}
+
+// oneLostIn returns how rarely a message gets lost. A loss ends its connection, which has to last for a stream to have entries in flight.
+func (w *World) oneLostIn(m *message) int {
+	if w.streams && (m.fetch != nil || m.ack != nil) {
+		return 80
+	}
+	return 20
+}
+
+// uses reports whether f is in flight on the open connection between two processes.
+func (f *fetch) uses(from *node, be int64, to *node) bool {
+	return f != nil && !f.broken && f.from == from && f.be == be && f.to == to
+}
+
+// The stages of a fetch.
+const (
+	requestInFlight = iota
+	heldByLeader
+	responseInFlight
+)
+
+func (f *fetch) stage() int {
+	switch {
+	case f.resp != nil:
+		return responseInFlight
+	case f.pending != nil:
+		return heldByLeader
+	}
+	return requestInFlight
+}
+
+// firstInStage returns the position of the fetch that has to move before the one at i, or i.
+func (w *World) firstInStage(i int) int {
+	f := w.net[i].fetch
+	if f.broken {
+		return i
+	}
+	return slices.IndexFunc(w.net, func(m *message) bool { return m.fetch.uses(f.from, f.be, f.to) && m.fetch.stage() == f.stage() })
+}
+
+// behindHeld reports whether the leader holds an earlier fetch of the same connection as the one at i.
+func (w *World) behindHeld(i int) bool {
+	f := w.net[i].fetch
+	return slices.ContainsFunc(w.net[:i], func(m *message) bool { return m.fetch.uses(f.from, f.be, f.to) && m.fetch.stage() == heldByLeader })
+}
+
+// closeConnection ends the connection of a node to a leader, with all fetches in flight.
+func (w *World) closeConnection(from *node, be int64, to *node) {
+	if from.up() && from.be == be {
+		from.m.Break(to.id)
+	}
+	for _, m := range w.net {
+		if m.fetch.uses(from, be, to) {
+			m.fetch.broken = true
+		}
+	}
+}
+
+// continuesStream reports whether a response has records of a stream although its request carried no position.
+func continuesStream(f *fetch) bool {
+	if len(f.x.Request.Topics) > 0 || len(f.resp.Topics) == 0 {
+		return false
+	}
+	entry := &f.resp.Topics[0].Partitions[0]
+	origin, err := dialect.FetchOrigin(entry)
+	return err == nil && origin.Sequence != 0 && len(entry.RecordBatches) > 0
+}
