@@ -62,11 +62,22 @@ func (x *edge) due(n int, chance float64) time.Time {
 	return at.Add(x.latency)
 }
 
+// pace returns how long n bytes occupy a connection under Policy.ConnRate.
+func (x *edge) pace(n int64) time.Duration {
+	x.mu.Lock()
+	defer x.mu.Unlock()
+	if x.policy.ConnRate == 0 {
+		return 0
+	}
+	x.counts.Changed += n
+	return time.Duration(n * int64(time.Second) / x.policy.ConnRate)
+}
+
 // queueLimit returns how many bytes one direction of a connection may hold.
 func (x *edge) queueLimit() int {
 	x.mu.Lock()
 	defer x.mu.Unlock()
-	if x.policy.Rate > 0 {
+	if x.policy.Rate > 0 || x.policy.ConnRate > 0 {
 		return maxRateLimitedBytes
 	}
 	return maxQueuedBytes

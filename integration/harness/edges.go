@@ -53,6 +53,8 @@ type Policy struct {
 	Jitter time.Duration // maximum additional random delay; bytes of one connection stay in order
 	Loss   float64       // share of datagrams that are dropped, 0 to 1
 	Rate   int64         // bytes per second over all connections; 0: no limit
+	// ConnRate is the bytes per second of each connection, so that a busy one does not delay the others; 0: no limit.
+	ConnRate int64
 }
 
 // EdgeState is the state of the traffic from one node to another. The counts cover the whole time.

@@ -289,6 +289,19 @@ func TestRateLimitsAllConnectionsTogether(t *testing.T) {
 	require.GreaterOrEqual(t, time.Since(began), 190*time.Millisecond)
 }
 
+func TestConnRateLimitsEachConnection(t *testing.T) {
+	w := newWorld(t)
+	require.NoError(t, w.edges.Set(1, 2, Policy{ConnRate: 100 << 10}))
+	busy, c := w.dial(t), w.dial(t)
+	go func() { _, _ = busy.Write(make([]byte, 4<<20)) }() // 40 s of work, far beyond testLimit; it ends with the connection
+	reached(t, "the first connection has a backlog", func() bool { return w.state(1, 2).Held >= maxRateLimitedBytes })
+	began := time.Now()
+	part := string(bytes.Repeat([]byte("x"), 20<<10))
+	say(t, c, part)
+	hear(t, c, part)
+	require.GreaterOrEqual(t, time.Since(began), 190*time.Millisecond)
+}
+
 func TestCutAndLossDropDatagrams(t *testing.T) {
 	w := newWorld(t)
 	c, err := net.Dial("udp", w.proxy)

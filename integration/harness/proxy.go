@@ -154,13 +154,18 @@ func (w *stream) drop() {
 // write forwards data until the connection ends on either side. Like data, the end of a connection does not cross a cut.
 func (w *stream) write() {
 	defer w.q.kill()
+	var due time.Time // of the previous chunk
 	for {
 		l, ok := w.q.take(w.e.done)
 		if !ok {
 			break
 		}
 		n := int64(len(l.b))
-		ok = sleepUntil(l.due, w.e.done) && w.waitPassable(nil)
+		if l.due.After(due) {
+			due = l.due
+		}
+		due = due.Add(w.edge.pace(n))
+		ok = sleepUntil(due, w.e.done) && w.waitPassable(nil)
 		w.edge.count(func(s *EdgeState) { s.Held -= n })
 		if !ok {
 			return
