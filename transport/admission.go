@@ -6,6 +6,8 @@ import (
 	"errors"
 	"net"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"cordwood/transport/internal/limit"
 )
 
@@ -21,6 +23,9 @@ func (c *conn) admitFrame(n int) error {
 	if err := c.checkRequestSize(n); err != nil {
 		return err
 	}
+	if err := c.awaitWindow(n); err != nil {
+		return err
+	}
 	for c.held.Load() > 0 && c.held.Load()+int64(n) > c.server.opt.ConnectionBytes {
 		select {
 		case <-c.freed:
@@ -29,6 +34,19 @@ func (c *conn) admitFrame(n int) error {
 		}
 	}
 	return nil
+}
+
+// awaitWindow holds a Produce request of n bytes back while earlier ones fill the window. Its body stays in the socket, so that it takes no
+// memory from other connections.
+func (c *conn) awaitWindow(n int) error {
+	if c.queued.Load() == 0 || !c.window.Full() {
+		return nil
+	}
+	key, err := c.in.key(n)
+	if err != nil || key != kmsg.Produce.Int16() {
+		return err
+	}
+	return c.window.Await(c.ctx)
 }
 
 // read reads the available bytes of a frame of n bytes. A large frame needs a slot: hundreds that arrive together would occupy every CPU,

@@ -40,6 +40,8 @@ type conn struct {
 	held  atomic.Int64  // bytes of frames whose responses are not sent
 	freed chan struct{} // signalled when held falls
 
+	window *limit.Window // produced bytes that wait for followers; the handler fills it
+
 	challenge *challenge // inter-node authentication in progress; owned by the reader
 
 	draining atomic.Bool  // no further request is read
@@ -63,8 +65,9 @@ type pending struct {
 }
 
 func newConn(s *Server, l *listener, raw net.Conn, id uint64) *conn {
-	ctx, cancel := context.WithCancel(s.ctx)
-	c := &conn{server: s, lis: l, raw: raw, ctx: ctx, cancel: cancel, freed: make(chan struct{}, 1)}
+	window := limit.NewWindow(s.opt.ReplicaLagMax)
+	ctx, cancel := context.WithCancel(limit.WithWindow(s.ctx, window))
+	c := &conn{server: s, lis: l, raw: raw, ctx: ctx, cancel: cancel, freed: make(chan struct{}, 1), window: window}
 	c.info = &ConnInfo{
 		ID: id, Listener: l.Name,
 		Remote: raw.RemoteAddr(), Local: raw.LocalAddr(), Closed: ctx.Done(),

@@ -14,6 +14,7 @@
 //
 //	limit                 resource                               size             when full
 //	Server.conns          connections                            ConnectionsMax   evict another one, or reject
+//	conn.window           produced bytes that await followers    by their rate    stop reading at the next Produce
 //	conn.held             frames of one connection               ConnectionBytes  stop reading
 //	budget                small frames                           15/16            wait (*)
 //	budget                large frames: first 64 KiB, the rest   1/4, 1/2         wait (*)

@@ -29,6 +29,8 @@ const (
 	DefaultPendingMax      = 64
 	DefaultPatience        = 30 * time.Second
 
+	defaultReplicaLagMax = 10 * time.Second
+
 	// reservedConnections is how far the inter-broker listener may exceed the connection limit.
 	reservedConnections = 256
 	// acceptPause is the wait after a failed accept (no file descriptor left, most often).
@@ -61,6 +63,8 @@ type Options struct {
 	ConnectionBytes int64         // in-flight request bytes per connection; a single request may exceed it
 	PendingMax      int           // in-flight requests per connection
 	Patience        time.Duration // timeout for reading a chunk of a request, writing a MiB of a response, or acquiring memory
+	// ReplicaLagMax is how long a follower may lag and stay in the ISR. Each connection may append only what followers copy well within it.
+	ReplicaLagMax time.Duration
 
 	// QuestionMax returns an API's maximum request size, excluding records. It is called for large client requests, before the body is read
 	// if the API carries no records. If nil, one limit applies to all APIs.
@@ -135,6 +139,7 @@ func NewServer(opt Options) (*Server, error) {
 	opt.ConnectionBytes = orDefault(opt.ConnectionBytes, DefaultConnectionBytes)
 	opt.PendingMax = orDefault(opt.PendingMax, DefaultPendingMax)
 	opt.Patience = orDefault(opt.Patience, DefaultPatience)
+	opt.ReplicaLagMax = orDefault(opt.ReplicaLagMax, defaultReplicaLagMax)
 	if opt.Logger == nil {
 		opt.Logger = slog.New(slog.DiscardHandler)
 	}

@@ -365,7 +365,7 @@ func (b *Broker) openServer(handlers *api.Handlers) error {
 		Listeners: listeners, Table: handlers, Handler: handlers, Hold: true, Secret: b.secret, Nodes: b.nodes,
 		Arrive: handlers.Arrive, QuestionMax: handlers.QuestionMax,
 		RequestMaxBytes: c.RequestMaxBytes.Int64(), InflightBytes: c.InflightBytes.Int64(),
-		ConnectionsMax: b.files.connections, IdleMax: c.ConnectionsMaxIdle.Std(),
+		ConnectionsMax: b.files.connections, IdleMax: c.ConnectionsMaxIdle.Std(), ReplicaLagMax: b.cfg.Replication.LagTimeMax.Std(),
 		Registerer: b.registry, Logger: b.log.With("component", "transport"), TurnedAway: handlers.TurnedAway,
 	})
 	if err != nil {

@@ -47,7 +47,7 @@ type produceOp struct {
 
 // handleProduce appends. All checks that need no log come first, batch by batch; a batch that fails one is not appended at
 // all. The append is done when the handler returns, and only the acknowledgement is waited for. So the batches of a
-// connection follow each other into the log while their acknowledgements overlap.
+// connection follow each other into the log while their acknowledgements overlap, as far as its limit.Window allows.
 //
 // v5 returns the log start offset.
 // v7 allows zstd.
@@ -75,6 +75,8 @@ func handleProduce(h *Handlers, ctx context.Context, r *transport.Request) trans
 		return body(p.response(nil))
 	}
 	limit.ReleaseSlot(ctx) // the append waits for the disk, and for a leadership transfer
+	window, timeout := limit.WindowOf(ctx), p.replicaReq.Timeout
+	p.replicaReq.Timeout -= min(window.Held(), timeout/2)
 	pending := p.append(ctx)
 	if p.req.Acks == partition.AcksNone {
 		return p.finishAcksZero(pending.Wait(ctx))
@@ -82,9 +84,27 @@ func handleProduce(h *Handlers, ctx context.Context, r *transport.Request) trans
 	if pending.Ready() { // even acks=1 waits if the topic's min.acks is higher
 		return body(p.response(pending.Wait(ctx)))
 	}
+	flight := window.Add(int64(len(r.Frame)), timeout)
 	return transport.Response{FrameDone: true, Wait: func(ctx context.Context) transport.Response {
-		return body(p.response(pending.Wait(ctx)))
+		results := pending.Wait(ctx)
+		window.Done(flight, windowOutcome(results))
+		return body(p.response(results))
 	}}
+}
+
+// windowOutcome returns the worst outcome among the batches of a request.
+func windowOutcome(results []partition.ProduceResult) limit.Outcome {
+	outcome := limit.Acknowledged
+	for i := range results {
+		switch err := results[i].Err; {
+		case err == nil:
+		case errors.Is(err, partition.ErrTimedOut):
+			return limit.TimedOut
+		default:
+			outcome = limit.Rejected
+		}
+	}
+	return outcome
 }
 
 // locate resolves the partitions. If one is named twice, each batch is appended and gets its own entry in the response. (Kafka
