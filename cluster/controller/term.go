@@ -44,6 +44,7 @@ type term struct {
 	reconciler    *reconciler
 	voters        *voterManager
 	operations    *operationManager
+	isrLog        *isrLog
 	events        chan metadata.Event // for logEvents
 	droppedEvents atomic.Int64        // because the channel was full
 }
@@ -59,6 +60,7 @@ func newTerm(c *Controller, number uint64) *term {
 	t.reconciler = newReconciler(t)
 	t.voters = newVoterManager(t)
 	t.operations = newOperationManager(t)
+	t.isrLog = newISRLog(t.log)
 	return t
 }
 
@@ -77,6 +79,7 @@ func (t *term) run() {
 	t.reconciler.takeOver()
 	t.serving.Store(true)
 	t.start(t.logEvents)
+	t.start(func() { t.isrLog.run(t.ctx) })
 	t.start(t.sessions.loop)
 	t.start(t.changes.loop)
 	t.start(t.reconciler.loop)
@@ -179,6 +182,7 @@ func (t *term) onDelta(delta metadata.Delta) {
 	if !t.serving.Load() {
 		return
 	}
+	t.isrLog.onDelta(delta)
 	for _, e := range delta.Events {
 		if e.Kind == metadata.EventDataLoss {
 			t.c.metrics.dataLoss.Inc()

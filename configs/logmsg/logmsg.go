@@ -12,6 +12,8 @@ const (
 	BecameController = "this node is the controller"
 	// MembershipChanged is logged by the controller for each change of the Raft configuration.
 	MembershipChanged = "raft membership changed"
+	// ISRChanged is logged by the controller for the partitions whose ISR has changed in the same way.
+	ISRChanged = "ISR changed"
 	// DataOpened is logged at startup, once the data directory is locked and inspected.
 	DataOpened = "data directory opened"
 	// Registered is logged by a node that has received its broker epoch.
