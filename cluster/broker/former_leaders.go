@@ -104,7 +104,7 @@ func (l coordinatorLog) Replay(ctx context.Context, id record.PartitionID, epoch
 			return ctx.Err()
 		}
 		for node, lease := range leases {
-			b.queryFormerLeader(ctx, node, id.Topic, min(heartbeatTimeout, time.Until(lease.expires)))
+			b.queryFormerLeader(ctx, node, id.Topic, min(minHeartbeatTimeout, time.Until(lease.expires)))
 		}
 	}
 }

@@ -24,9 +24,6 @@ const (
 	retryBackoff = 50 * time.Millisecond
 	// controllerTimeout bounds one registration or producer id allocation.
 	controllerTimeout = 5 * time.Second
-	// heartbeatTimeout is far below the session timeout, so that a heartbeat to a hung or partitioned controller fails in time to reach
-	// the next one.
-	heartbeatTimeout = time.Second
 )
 
 // registerLogDelay is how long registration may fail before the reason is logged. It covers nodes that start together.
@@ -244,9 +241,7 @@ func (s *session) run(ctx context.Context, r replicas) error {
 func (s *session) sendHeartbeat(ctx context.Context, r replicas) (next time.Duration, err error) {
 	req := s.heartbeat(r)
 	sent := time.Since(s.begun)
-	limited, cancel := context.WithTimeout(ctx, heartbeatTimeout)
-	resp, by, err := s.up.heartbeat(limited, req)
-	cancel()
+	resp, by, err := s.up.heartbeat(ctx, req)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}

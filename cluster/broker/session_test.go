@@ -6,6 +6,7 @@ import (
 	"net"
 	"sync/atomic"
 	"testing"
+	"testing/synctest"
 	"time"
 
 	"github.com/stretchr/testify/require"
@@ -78,6 +79,32 @@ func TestHeartbeatToHungControllerTimesOutBeforeSession(t *testing.T) {
 	require.Less(t, time.Since(begin), 3*time.Second, "the session timeout is 4 s by default")
 	cancel()
 	require.NoError(t, <-done)
+}
+
+func TestHeartbeatTimeoutFollowsRoundTrip(t *testing.T) {
+	require.Equal(t, time.Second, heartbeatTimeout(0))
+	require.Equal(t, time.Second, heartbeatTimeout(70*time.Millisecond))
+	require.Equal(t, 1800*time.Millisecond, heartbeatTimeout(600*time.Millisecond))
+	require.Equal(t, 3*time.Second, heartbeatTimeout(time.Minute))
+}
+
+func TestHeartbeatOutlastsSlowDialUntilAnotherControllerIsKnown(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		hang := func(ctx context.Context, _ string) (net.Conn, error) {
+			<-ctx.Done()
+			return nil, ctx.Err()
+		}
+		pool := rpc.NewPool(rpc.PoolOptions{Options: rpc.Options{Dial: hang}, Address: func(int32) (string, error) { return "", nil }})
+		leader := &leaderIs{}
+		leader.Store(2)
+		const elected = 1510 * time.Millisecond
+		time.AfterFunc(100*time.Millisecond, func() { leader.Store(metadata.NoNode) })
+		time.AfterFunc(elected, func() { leader.Store(3) })
+		began := time.Now()
+		_, _, err := (&upstream{node: 1, metadata: leader, pool: pool}).heartbeat(t.Context(), kmsg.NewPtrBrokerHeartbeatRequest())
+		require.ErrorIs(t, err, context.Canceled)
+		require.Equal(t, elected.Truncate(controllerPollInterval)+controllerPollInterval, time.Since(began))
+	})
 }
 
 func TestDrainGivesUpWithoutController(t *testing.T) {

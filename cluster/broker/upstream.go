@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"sync/atomic"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -45,6 +47,8 @@ type upstream struct {
 	metadata     interface{ ControllerID() int32 }
 	pool         *rpc.Pool
 	forwardSlots *forwardSlots
+
+	lastHeartbeat atomic.Int64 // duration of the last heartbeat to which another node responded
 }
 
 // controllerID returns the controller's node id, or metadata.ErrNoController if none is known.
@@ -88,10 +92,32 @@ func (u *upstream) heartbeat(ctx context.Context, req *kmsg.BrokerHeartbeatReque
 		return nil, id, err
 	}
 	if id == u.node {
+		ctx, cancel := context.WithTimeout(ctx, minHeartbeatTimeout)
+		defer cancel()
 		return u.controller.BrokerHeartbeat(ctx, req, nil), id, nil
 	}
-	resp, err := typed[*kmsg.BrokerHeartbeatResponse](u.send(ctx, id, purposeSession, req))
+	resp, err := u.remoteHeartbeat(ctx, id, req)
 	return resp, id, err
+}
+
+// remoteHeartbeat leaves the dial to the pool's own timeouts: its handshakes take several round trips, and a heartbeat that times out
+// closes the connection, so that the next one would begin with them again.
+func (u *upstream) remoteHeartbeat(ctx context.Context, id int32, req *kmsg.BrokerHeartbeatRequest) (*kmsg.BrokerHeartbeatResponse, error) {
+	ctx, stop := u.whileController(ctx, id)
+	defer stop()
+	began := time.Now()
+	conn, err := u.pool.Get(ctx, id, purposeSession)
+	if err != nil {
+		return nil, err
+	}
+	connected := time.Now()
+	ctx, cancel := context.WithTimeout(ctx, heartbeatTimeout(max(connected.Sub(began), time.Duration(u.lastHeartbeat.Load()))))
+	defer cancel()
+	resp, err := typed[*kmsg.BrokerHeartbeatResponse](conn.Do(ctx, req))
+	if err == nil {
+		u.lastHeartbeat.Store(int64(time.Since(connected)))
+	}
+	return resp, err
 }
 
 // AlterPartition implements replica.Controller.
