@@ -124,6 +124,8 @@ func closedByPeer(err error) bool {
 }
 
 func (o *Options) open(ctx context.Context, address string) (net.Conn, error) {
+	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	defer cancel()
 	conn, err := o.Dial(ctx, "tcp", address)
 	if err != nil {
 		return nil, err

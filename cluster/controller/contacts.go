@@ -18,11 +18,14 @@ type contactTracker struct {
 	mu   sync.Mutex
 	term uint64                      // latest term in which this node was leader
 	at   map[raft.ServerID]time.Time // send time of each server's last acknowledged request in that term
+
+	roundTrips map[raft.ServerID]time.Duration // smoothed duration of each server's heartbeats in that term
 }
 
 func newContactTracker(s *stream, config raft.NetworkTransportConfig) *contactTracker {
 	t := raft.NewNetworkTransportWithConfig(&config)
-	return &contactTracker{NetworkTransport: t, stream: s, config: config, at: map[raft.ServerID]time.Time{}}
+	return &contactTracker{NetworkTransport: t, stream: s, config: config, at: map[raft.ServerID]time.Time{},
+		roundTrips: map[raft.ServerID]time.Duration{}}
 }
 
 // AppendEntries implements raft.Transport.
@@ -33,6 +36,9 @@ func (c *contactTracker) AppendEntries(id raft.ServerID, to raft.ServerAddress, 
 	err := c.NetworkTransport.AppendEntries(id, to, req, resp)
 	if err == nil && resp.Term == req.Term { // else the server knows another leader
 		c.accepted(id, req.Term, sent)
+		if len(req.Entries) == 0 { // entries also wait for the disk
+			c.measured(id, time.Since(sent))
+		}
 	}
 	return err
 }
@@ -44,10 +50,34 @@ func (c *contactTracker) accepted(id raft.ServerID, term uint64, sent time.Time)
 	if term > c.term {
 		c.term = term
 		clear(c.at)
+		clear(c.roundTrips)
 	}
 	if term == c.term && sent.After(c.at[id]) {
 		c.at[id] = sent
 	}
+}
+
+// measured records the duration of a heartbeat. The estimate falls at once and at most doubles, because a pause or a dial can only
+// make a heartbeat slower than the network is.
+func (c *contactTracker) measured(id raft.ServerID, took time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	if known, ok := c.roundTrips[id]; ok {
+		took = min(took, 2*known)
+	}
+	c.roundTrips[id] = took
+}
+
+// longestRoundTrip returns the round-trip time to the farthest server that has acknowledged this node as leader after since.
+func (c *contactTracker) longestRoundTrip(since time.Time) (longest time.Duration) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	for id, roundTrip := range c.roundTrips {
+		if c.at[id].After(since) {
+			longest = max(longest, roundTrip)
+		}
+	}
+	return longest
 }
 
 // lastContact returns when a server last acknowledged this node as leader, or the zero time.

@@ -69,3 +69,20 @@ func TestVoterInNewerTermDoesNotConfirmLeader(t *testing.T) {
 	require.NotZero(t, first)
 	require.Equal(t, first, ask(5, 6))
 }
+
+func TestRoundTripIgnoresOutliersAndSilentServers(t *testing.T) {
+	const ms = time.Millisecond
+	now := time.Now()
+	c := &contactTracker{at: map[raft.ServerID]time.Time{}, roundTrips: map[raft.ServerID]time.Duration{}}
+	c.accepted("2", 1, now)
+	c.accepted("3", 1, now.Add(-time.Minute))
+	c.measured("2", 70*ms)
+	c.measured("3", 300*ms)
+	require.Equal(t, 300*ms, c.longestRoundTrip(now.Add(-time.Hour)))
+	recently := now.Add(-time.Second)
+	require.Equal(t, 70*ms, c.longestRoundTrip(recently))
+	c.measured("2", 5*time.Second)
+	require.Equal(t, 140*ms, c.longestRoundTrip(recently))
+	c.measured("2", 71*ms)
+	require.Equal(t, 71*ms, c.longestRoundTrip(recently))
+}

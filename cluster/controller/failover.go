@@ -18,10 +18,11 @@ import (
 const (
 	suspectPeriod      = 200 * time.Millisecond // how long a suspected leader is checked
 	leaderDialInterval = 10 * time.Millisecond  // between two dials of its raft port
-	leaderDialTimeout  = 100 * time.Millisecond // for both dials of one check
-	voterProbeTimeout  = 250 * time.Millisecond
-	candidateStagger   = 50 * time.Millisecond // delay per better-ranked candidate
-	minLeaderAge       = time.Second           // limits fast failover to one election per second
+	leaderDialTimeout  = 100 * time.Millisecond // for each dial; at a greater distance raft's own timeout is as quick
+	voterProbeTimeout  = 250 * time.Millisecond // in addition to the round trips
+	checksPerProbe     = 3                      // a probe's handshakes, its request and the voter's own check take as long as this many checks
+	candidateStagger   = 50 * time.Millisecond  // delay per better-ranked candidate
+	minLeaderAge       = time.Second            // limits fast failover to one election per second
 )
 
 // watchLeader checks the raft leader's liveness when a raft connection closes or gossip reports it dead.
@@ -84,10 +85,12 @@ func (c *Controller) electionCandidates(leader raft.ServerID) []raft.Server {
 		}
 		addresses = append(addresses, c.addressOf(s))
 	}
+	began := time.Now()
 	if !slices.ContainsFunc(voters, c.isSelf) || !c.leaderIsDown(c.ctx, leader) {
 		return nil
 	}
-	ctx, cancel := context.WithTimeout(c.ctx, voterProbeTimeout)
+	twoRoundTrips := time.Since(began) - leaderDialInterval
+	ctx, cancel := context.WithTimeout(c.ctx, voterProbeTimeout+checksPerProbe*twoRoundTrips)
 	defer cancel()
 	self := c.self()
 	self.LeaderGone = true
@@ -125,9 +128,7 @@ func (c *Controller) leaderIsDown(ctx context.Context, leader raft.ServerID) boo
 	}
 	address, _ := c.node.raft.LeaderWithID()
 	hostPort, _ := splitRaftAddress(address)
-	ctx, cancel := context.WithTimeout(ctx, leaderDialTimeout)
-	defer cancel()
-	return c.refusesTwice(ctx, hostPort, leaderDialInterval) && c.follows(leader)
+	return c.refusesTwice(ctx, hostPort, leaderDialTimeout, leaderDialInterval) && c.follows(leader)
 }
 
 // follows reports whether this node follows that leader: it knows no later one, and takes part in no election.

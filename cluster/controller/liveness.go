@@ -10,8 +10,14 @@ import (
 )
 
 // refusesTwice reports whether a host refused two dials with a pause between them. Then the process behind this port has exited.
-func (c *Controller) refusesTwice(ctx context.Context, hostPort string, pause time.Duration) bool {
-	return c.refuses(ctx, hostPort) && loop.Sleep(ctx, pause) && c.refuses(ctx, hostPort)
+// timeout applies to each dial, since a refusal takes a round trip.
+func (c *Controller) refusesTwice(ctx context.Context, hostPort string, timeout, pause time.Duration) bool {
+	refused := func() bool {
+		ctx, cancel := context.WithTimeout(ctx, timeout)
+		defer cancel()
+		return c.refuses(ctx, hostPort)
+	}
+	return refused() && loop.Sleep(ctx, pause) && refused()
 }
 
 // refuses reports whether a host refused a dial: the host is up, and no process listens there.

@@ -206,7 +206,9 @@ func (k *reconciler) debounce() bool {
 
 // reconcile plans and proposes what is due. It returns the time of the next pass, or zero for the regular interval.
 func (k *reconciler) reconcile() time.Time {
+	roundTrip := k.term.c.node.contacts.longestRoundTrip(time.Now().Add(-k.term.c.opt.SessionTimeout))
 	k.mu.Lock()
+	k.planner.NoteRoundTrip(roundTrip)
 	image := k.term.c.Image() // under the lock: with an image older than the last delta, the pass would drop that delta's partitions
 	before := k.planner.Unreachable()
 	plan := k.planner.Next(image, time.Now())

@@ -17,7 +17,7 @@ const (
 	stallThreshold     = 250 * time.Millisecond // a wake-up this late counts as a process pause
 	livenessBackoffMin = 10 * time.Millisecond  // after an inconclusive dial: a killed process may close its listener last
 	livenessBackoffMax = 250 * time.Millisecond
-	refusedWithin      = 300 * time.Millisecond // two refused dials within this prove a dead process
+	refusedWithin      = 300 * time.Millisecond // for each dial; two refused dials prove a dead process
 	secondDial         = 100 * time.Millisecond // after the first refused one
 )
 
@@ -191,7 +191,7 @@ func (k *sessionManager) checkLiveness(id int32, epoch int64) {
 	k.term.start(func() { k.dialUntilDecided(id, epoch) })
 }
 
-// dialUntilDecided dials a broker until its host has refused twice within 300 ms, the broker has a session connection again,
+// dialUntilDecided dials a broker until its host has refused twice in a row, the broker has a session connection again,
 // or its session has ended for another reason.
 func (k *sessionManager) dialUntilDecided(id int32, epoch int64) {
 	defer func() {
@@ -203,7 +203,7 @@ func (k *sessionManager) dialUntilDecided(id int32, epoch int64) {
 	}()
 	for pause := livenessBackoffMin; ; pause = min(2*pause, livenessBackoffMax) {
 		begin := time.Now()
-		dead := k.refusesTwice(id, begin)
+		dead := k.refusesTwice(id)
 		k.mu.Lock()
 		if dead && k.table.Refused(id, epoch, begin) {
 			k.mu.Unlock()
@@ -218,8 +218,8 @@ func (k *sessionManager) dialUntilDecided(id int32, epoch int64) {
 	}
 }
 
-// refusesTwice reports whether the broker's host refused two dials within 300 ms.
-func (k *sessionManager) refusesTwice(id int32, begin time.Time) bool {
+// refusesTwice reports whether the broker's host refused two dials in a row.
+func (k *sessionManager) refusesTwice(id int32) bool {
 	b := k.term.c.Image().Broker(id)
 	if b == nil {
 		return false
@@ -229,7 +229,5 @@ func (k *sessionManager) refusesTwice(id int32, begin time.Time) bool {
 		return false
 	}
 	address := net.JoinHostPort(e.Host, strconv.Itoa(int(e.Port)))
-	ctx, cancel := context.WithDeadline(k.term.ctx, begin.Add(refusedWithin))
-	defer cancel()
-	return k.term.c.refusesTwice(ctx, address, secondDial)
+	return k.term.c.refusesTwice(k.term.ctx, address, refusedWithin, secondDial)
 }

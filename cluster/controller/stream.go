@@ -26,7 +26,7 @@ const (
 
 const (
 	handshakeTimeout     = 5 * time.Second        // for everything before a connection is handed to raft
-	dialTimeout          = time.Second            // one attempt to reach a server
+	dialTimeout          = time.Second            // one attempt to connect, without the handshakes
 	dialRetry            = 100 * time.Millisecond // between attempts
 	maxDirectoryID       = 64                     // bytes of the text form
 	maxPendingHandshakes = 256                    // accepted connections that raft does not own yet
@@ -298,9 +298,12 @@ func (s *stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Co
 	}
 }
 
+// authenticatedDialTimeout covers the connection and the two round trips that authentication may take.
+const authenticatedDialTimeout = 3 * dialTimeout
+
 // dialServer makes one attempt to open a raft connection to the server with this directory id.
 func (s *stream) dialServer(ctx context.Context, hostPort, directoryID string) (net.Conn, error) {
-	ctx, cancel := context.WithTimeout(ctx, dialTimeout)
+	ctx, cancel := context.WithTimeout(ctx, authenticatedDialTimeout)
 	defer cancel()
 	conn, err := s.connect(ctx, hostPort, directoryID)
 	if err != nil {

@@ -12,10 +12,18 @@ import (
 
 const (
 	maxMoves         = 100                    // concurrent transfers; each partition is briefly leaderless
-	moveWait         = 200 * time.Millisecond // how long a move waits for its target's report and a majority
+	moveWait         = 200 * time.Millisecond // how long a move waits for its target's report and a majority, on a fast network
+	moveWaitMax      = 2 * time.Second        // the same, at any distance
 	moveStartTimeout = 10 * time.Second       // a transfer that has not appeared in the metadata by then is dropped
 	moveBackoffMax   = 5 * time.Minute        // between attempts to elect a partition's preferred leader
 )
+
+// reportRoundTrips is how long a report can be on its way. The commit of the new epoch and the report take half a round trip each, and
+// each may wait for a request in flight. One more is the margin.
+const reportRoundTrips = 4
+
+// NoteRoundTrip records the round-trip time to the farthest node. Moves that begin afterwards wait for its report.
+func (d *Reconciler) NoteRoundTrip(roundTrip time.Duration) { d.roundTrip = roundTrip }
 
 // Move is a leadership transfer under the quorum rule: it ends the leader's epoch, and the next election prefers its target among the
 // most complete logs.
@@ -24,9 +32,10 @@ type Move struct {
 
 	epoch      int32 // leader epoch of its election
 	proposedAt time.Time
-	until      time.Time // deadline for reports from the target and a majority; zero until the epoch begins
-	automatic  bool      // started by the controller, not an operator
-	missReason string    // why the target was not elected
+	travel     time.Duration // what the distance between the nodes adds to moveWait
+	until      time.Time     // deadline for reports from the target and a majority; zero until the epoch begins
+	automatic  bool          // started by the controller, not an operator
+	missReason string        // why the target was not elected
 }
 
 // Start is a request to begin a Move.
@@ -145,6 +154,11 @@ func (m *Move) Missed() string {
 	return "its election was superseded by another one"
 }
 
+// wait returns how long the move waits for reports.
+func (m *Move) wait() time.Duration {
+	return min(moveWait+m.travel, moveWaitMax).Round(time.Millisecond)
+}
+
 // update advances a move from the metadata, and reports whether it has ended or never began.
 func (m *Move) update(p *metadata.Partition, now time.Time) (done bool) {
 	if p == nil || m.Over(p) {
@@ -154,7 +168,7 @@ func (m *Move) update(p *metadata.Partition, now time.Time) (done bool) {
 		return now.Sub(m.proposedAt) >= moveStartTimeout
 	}
 	if m.until.IsZero() {
-		m.until = now.Add(moveWait)
+		m.until = now.Add(m.wait())
 	}
 	return false
 }
@@ -174,13 +188,13 @@ func (m *Move) prefer(
 	}
 	switch {
 	case !e.ByMajority(p):
-		return e, waits && l.majorityMayReport(p, reports), fmt.Sprintf("no majority reported within %v", moveWait)
+		return e, waits && l.majorityMayReport(p, reports), fmt.Sprintf("no majority reported within %v", m.wait())
 	case waits && !lastReported && l.image.Broker(p.LastLeader).Alive():
 		return e, true, "" // an optional transfer should not lose acks=1 records
 	case e.Leader.ID == m.Target:
 		return e, false, ""
 	case !reported:
-		return e, waits && l.image.Broker(m.Target).MayLead(), fmt.Sprintf("node %d did not report its log within %v", m.Target, moveWait)
+		return e, waits && l.image.Broker(m.Target).MayLead(), fmt.Sprintf("node %d did not report its log within %v", m.Target, m.wait())
 	case checkMove(p, m.Target, l.image.Broker) != nil:
 		return e, false, checkMove(p, m.Target, l.image.Broker).Error()
 	}
@@ -225,7 +239,9 @@ func (l *planner) majorityMayVote(p *metadata.Partition, reports []metadata.Repl
 func (d *Reconciler) Begin(starts []Start, now time.Time) []*Proposal {
 	moves := make([]*Move, len(starts))
 	for i, s := range starts {
-		moves[i] = &Move{Target: s.Target, epoch: s.LeaderEpoch + 1, proposedAt: now, automatic: s.automatic}
+		moves[i] = &Move{
+			Target: s.Target, epoch: s.LeaderEpoch + 1, proposedAt: now, travel: reportRoundTrips * d.roundTrip, automatic: s.automatic,
+		}
 		d.moves[s.Partition] = moves[i]
 		delete(d.transfers, s.Partition)
 	}

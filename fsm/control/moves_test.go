@@ -175,3 +175,18 @@ func TestRefusedMoveNamesReason(t *testing.T) {
 	require.ErrorContains(t, check(3), "node 3 may have lost records")
 	require.ErrorIs(t, check(3), metadata.ErrNotEligible)
 }
+
+func TestMoveWaitsLongerForDistantNodes(t *testing.T) {
+	for roundTrip, want := range map[time.Duration]time.Duration{
+		0: moveWait, 70 * time.Millisecond: 480 * time.Millisecond, time.Second: moveWaitMax,
+	} {
+		w := newQuorumWorld(t, 1, 2, 3)
+		w.duties.NoteRoundTrip(roundTrip)
+		s := start(w.partition(), 3)
+		w.duties.Begin([]Start{s}, w.now)
+		w.apply(&metadata.BeginElection{Elections: []metadata.ElectionStart{s.ElectionStart}})
+		m := w.duties.moves[w.id]
+		require.False(t, m.update(w.partition(), w.now))
+		require.Equal(t, want, m.until.Sub(w.now))
+	}
+}

@@ -54,6 +54,8 @@ type Reconciler struct {
 	restarting    map[record.PartitionID]time.Time // deadlines of restartWait; zero until another replica can be elected
 	lastRebalance time.Time                        // when leaderships were last moved to preferred replicas
 
+	roundTrip time.Duration // to the farthest node
+
 	failedFailovers map[record.PartitionID]time.Time // when an unreachable leader was elected for lack of a better one
 
 	// What was reported to operators.
