@@ -415,6 +415,10 @@ bench-mirror: build ## copy a topic from Kafka with mirror run and with MirrorMa
 steady-latency: build ## compare topic latency with what real producers measure, on an idle machine
 	$(LOOP) -run TestSteadyLatency
 
+.PHONY: slow-links
+slow-links: build ## check that a slow replication link slows the producer, and that distant nodes stay members (needs kcat)
+	$(LOOP) -run 'TestSlowLink|TestDistant'
+
 .PHONY: slow-follower
 slow-follower: ROUNDS = 5
 slow-follower: build ## measure what a paused follower costs under each commit rule, on an idle machine
