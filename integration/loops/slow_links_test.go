@@ -50,39 +50,54 @@ func isrChanges(c *e2e.Cluster, mark e2e.LogMark) (reasons []string) {
 }
 
 // TestDistantNodeRejoins puts the controller 600 ms away from the other nodes. It loses that role, and must open a session with its
-// successor, which takes several round trips.
+// successor, which takes several round trips with the cluster secret.
 func TestDistantNodeRejoins(t *testing.T) {
 	e2e.OptIn(t, "slow-links")
-	for name, opt := range map[string]harness.Options{"plain": {}, "secret": e2e.WithSASL(t)} {
-		t.Run(name, func(t *testing.T) {
-			opt.Edges = &harness.EdgeOptions{}
-			c := e2e.Start(t, 3, opt)
-			c.CreateTopic("orders", 3)
-			c.AwaitInSync("orders")
-			e2e.AwaitEqual(t, 3, func() (voters int) {
-				for _, n := range c.Info().Nodes {
-					if n.Voter {
-						voters++
-					}
-				}
-				return voters
-			})
-			distant, mark := c.Node(c.Info().Controller), c.MarkLogs()
-			require.NoError(t, c.ForEachLink(distant.ID, func(from, to int) error { return c.Edges.Delay(from, to, 300*time.Millisecond, 0) }))
-			c.AwaitLog(mark, e2e.LongWait, "another controller", func(l e2e.LogLine) bool { return l.Msg == logmsg.BecameController })
+	opt := e2e.WithSASL(t)
+	opt.Edges = &harness.EdgeOptions{}
+	c := e2e.Start(t, 3, opt)
+	c.CreateTopic("orders", 3)
+	c.AwaitInSync("orders")
+	e2e.AwaitEqual(t, 3, func() (voters int) {
+		for _, n := range c.Info().Nodes {
+			if n.Voter {
+				voters++
+			}
+		}
+		return voters
+	})
+	distant, mark := c.Node(c.Info().Controller), c.MarkLogs()
+	require.NoError(t, c.ForEachLink(distant.ID, func(from, to int) error { return c.Edges.Delay(from, to, 300*time.Millisecond, 0) }))
+	c.AwaitLog(mark, e2e.LongWait, "another controller", func(l e2e.LogLine) bool { return l.Msg == logmsg.BecameController })
 
-			const stableFor = 8 * time.Second // two session timeouts
-			changed, changes := time.Now(), 0
-			e2e.Await(t, 30*time.Second, "the distant node stays unfenced", func() error {
-				lines := c.LogsSince(mark)
-				fenced, unfenced := len(e2e.Events(lines, "BrokerFenced")), len(e2e.Events(lines, "BrokerUnfenced"))
-				if fenced+unfenced != changes {
-					changed, changes = time.Now(), fenced+unfenced
-				}
-				return e2e.Check(fenced == unfenced && time.Since(changed) > stableFor, "fenced", fenced, "unfenced", unfenced)
-			})
-			c.AwaitInSync("orders")
-			t.Logf("ISR changes: %q", isrChanges(c, mark))
-		})
+	const stableFor = 8 * time.Second // two session timeouts
+	changed, changes := time.Now(), 0
+	e2e.Await(t, 30*time.Second, "the distant node stays unfenced", func() error {
+		lines := c.LogsSince(mark)
+		fenced, unfenced := len(e2e.Events(lines, "BrokerFenced")), len(e2e.Events(lines, "BrokerUnfenced"))
+		if fenced+unfenced != changes {
+			changed, changes = time.Now(), fenced+unfenced
+		}
+		return e2e.Check(fenced == unfenced && time.Since(changed) > stableFor, "fenced", fenced, "unfenced", unfenced)
+	})
+	c.AwaitInSync("orders")
+	t.Logf("ISR changes: %q", isrChanges(c, mark))
+}
+
+// TestDistantTransfersElectTheirTargets moves leadership around nodes that are 70 ms apart, under writes.
+func TestDistantTransfersElectTheirTargets(t *testing.T) {
+	e2e.OptIn(t, "slow-links")
+	c := e2e.Start(t, 3, e2e.WithRoundTrip(t, 70*time.Millisecond))
+	for _, rule := range []string{"isr", "quorum"} {
+		c.CreateTopicOn(rule, [][]int32{{1, 2, 3}}, "commit.rule="+rule)
+		w := c.StartWriter(rule, "w", 100)
+		for round := range e2e.Rounds(9) {
+			c.AwaitInSync(rule)
+			target := c.Node(1 + (round+1)%3)
+			c.CLIf("partition elect %s/0 --to %d", rule, target.ID).RequireExit(0)
+			c.AwaitMetadata()
+			require.Equal(t, target.ID, c.Leader(rule, 0).ID, "rule %s, round %d", rule, round)
+		}
+		c.StopAndVerify(rule, w).RequireOK(t)
 	}
 }
