@@ -49,7 +49,8 @@ func TestVoterInNewerTermDoesNotConfirmLeader(t *testing.T) {
 		})
 		return transport
 	}
-	voter, c := open(), &contactTracker{NetworkTransport: open(), at: map[raft.ServerID]time.Time{}}
+	voter := open()
+	c := &contactTracker{NetworkTransport: open(), at: map[raft.ServerID]time.Time{}, roundTrips: map[raft.ServerID]time.Duration{}}
 	servers := []raft.Server{{ID: "1"}, {ID: "2", Address: voter.LocalAddr()}}
 	ask := func(term, answer uint64) time.Time {
 		served := make(chan struct{})
