@@ -41,6 +41,7 @@ type fetcher struct {
 	forgotten []record.PartitionID
 	flushes   []*fetchedPartition // flushed offsets to acknowledge
 	roundTrip roundTripEstimator  // of the current connection
+	total     streamWindow        // of all partitions
 }
 
 // fetchedPartition is one partition of a fetcher. Under fetcher.mu.
@@ -76,14 +77,6 @@ func (f *fetcher) add(p *Partition) {
 	}
 	fo.streaming = false
 	f.schedule(fo, time.Time{})
-}
-
-// find returns a partition, nil if it is not followed, and whether entries of it wait for an asynchronous append.
-func (f *fetcher) find(id record.PartitionID) (fo *fetchedPartition, busy bool) {
-	f.mu.Lock()
-	defer f.mu.Unlock()
-	fo = f.parts[id]
-	return fo, fo != nil && fo.busy > 0
 }
 
 // window returns how many requests should be in flight.
@@ -146,6 +139,7 @@ func (f *fetcher) build(s *session, now time.Time) *kmsg.FetchRequest {
 	f.mu.Lock()
 	roundTrip := f.roundTrip.estimate()
 	window := windowFor(roundTrip)
+	responseBytes := f.responseBytes(window)
 	dirty, kept := f.dirty, f.dirty[:0:0]
 	included := make([]includedPartition, 0, len(dirty))
 	for _, fo := range dirty {
@@ -165,10 +159,9 @@ func (f *fetcher) build(s *session, now time.Time) *kmsg.FetchRequest {
 	f.mu.Unlock()
 
 	s.seq = f.m.requests.Add(1)
-	responseBytes := int64(f.m.opt.FetchMaxBytes) * int64(min(bufferedResponses, window)) / int64(window)
 	q := partition.FetchRequest{
 		ReplicaID: f.m.opt.NodeID, BrokerEpoch: f.m.brokerEpoch(), Sequence: s.seq, SessionID: s.id, SessionEpoch: s.epoch,
-		MaxWait: f.m.opt.FetchWaitMax, MinBytes: 1, MaxBytes: int32(max(1, responseBytes)), Forgotten: forgotten,
+		MaxWait: f.m.opt.FetchWaitMax, MinBytes: 1, MaxBytes: responseBytes, Forgotten: forgotten,
 		Window: int32(window), RoundTrip: roundTrip,
 	}
 	if s.epoch == fetchOpenEpoch {
@@ -231,7 +224,7 @@ func (f *fetcher) reopen(s *session) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	f.forgotten = nil
-	f.roundTrip = roundTripEstimator{}
+	f.roundTrip, f.total = roundTripEstimator{}, streamWindow{}
 	f.dropAcks()
 	for _, fo := range f.parts {
 		fo.inSession, fo.streaming, fo.window = false, false, streamWindow{}
@@ -265,9 +258,9 @@ func (f *fetcher) handleSmall(s *session, seq int64, resp *kmsg.FetchResponse, n
 		t := &resp.Topics[i]
 		for k := range t.Partitions {
 			a := &t.Partitions[k]
-			fo, busy := f.find(record.PartitionID{Topic: t.TopicID, Partition: a.Partition})
+			fo, busy := f.admitEntry(record.PartitionID{Topic: t.TopicID, Partition: a.Partition})
 			if fo == nil {
-				continue // no longer followed
+				continue
 			}
 			if busy || len(a.RecordBatches) >= largeFetchBytes {
 				large = append(large, partitionResponse{fo, a})

@@ -180,7 +180,7 @@ func (c *fetchConnection) receive(ctx context.Context) error {
 			defer x.call.Release()
 			return c.f.handleLarge(x.seq, large, c.f.m.now())
 		})
-		err = c.appends.shrinkTo(c.f.window()) // bounds the responses that are held
+		err = c.appends.shrinkTo(queueLimit(c.f.window()))
 	}
 	c.responded = c.f.m.now()
 	return err

@@ -11,6 +11,43 @@ import (
 // acknowledgements of a quiet one with the same leader. To keep their order, the partition's later entries follow them there.
 const largeFetchBytes = 128 << 10
 
+// A stream continues while its partition's append hangs. Beyond maxQueuedEntries its entries are dropped, so that the other partitions go
+// on, and it starts again once the queue is empty. maxQueuedResponses stops the fetcher only if many partitions hang.
+const (
+	maxQueuedEntries   = 4 * maxWindow
+	maxQueuedResponses = 8 * maxQueuedEntries
+)
+
+// queueLimit returns how many responses may wait for handleLarge with this window.
+func queueLimit(window int) int {
+	if window == 1 {
+		return 1
+	}
+	return maxQueuedResponses
+}
+
+// admitEntry returns the partition of an entry, or nil if the entry is dropped. busy reports that earlier entries wait for handleLarge.
+func (f *fetcher) admitEntry(id record.PartitionID) (fo *fetchedPartition, busy bool) {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	fo = f.parts[id]
+	if fo == nil {
+		return nil, false // no longer followed
+	}
+	if fo.busy >= maxQueuedEntries {
+		fo.streaming = false
+		f.schedule(fo, fo.notBefore)
+		return nil, false
+	}
+	return fo, fo.busy > 0
+}
+
+func (f *fetcher) follows(fo *fetchedPartition) bool {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return f.parts[fo.p.id] == fo
+}
+
 type partitionResponse struct {
 	fo   *fetchedPartition
 	resp *kmsg.FetchResponseTopicPartition
@@ -20,8 +57,8 @@ type partitionResponse struct {
 func (f *fetcher) handleLarge(seq int64, large []partitionResponse, now time.Time) error {
 	defer f.addBusy(large, -1)
 	for _, x := range large {
-		if fo, _ := f.find(x.fo.p.id); fo != x.fo {
-			continue // no longer followed
+		if !f.follows(x.fo) {
+			continue
 		}
 		if err := f.handlePartition(seq, x.fo, x.resp, now); err != nil {
 			return err

@@ -16,7 +16,7 @@ const (
 	roundTripSamples = 4
 	roundTripPeriod  = 500 * time.Millisecond
 
-	// bufferedResponses times Options.FetchMaxBytes is what a follower holds in memory for one leader, and requests in one round trip.
+	// bufferedResponses times Options.FetchMaxBytes is the most that a follower holds in memory for one leader, or has in flight.
 	bufferedResponses = 4
 )
 

@@ -68,7 +68,7 @@ const (
 	catchUpWindowGain = 1.5
 )
 
-// streamWindow is the follower's measure of how many bytes of one partition should be in flight.
+// streamWindow is the follower's measure of how many bytes should be in flight.
 type streamWindow struct {
 	bytes    int64 // 0 before the first measurement
 	appended int64 // in the current measurement
@@ -111,6 +111,15 @@ func (f *fetcher) nextMode(fo *fetchedPartition, window int) (mode fetchMode, ma
 	return startStream, maxBytes
 }
 
+// responseBytes returns the size limit of each response in a window. Together they may hold what a single one does without streams, and
+// more only on a link that delivers it: so many partitions that catch up delay a commit no longer than they would there. The caller
+// holds mu.
+func (f *fetcher) responseBytes(window int) int32 {
+	single := int64(f.m.opt.FetchMaxBytes)
+	total := min(max(f.total.bytes, single), bufferedResponses*single)
+	return int32(min(max(total/int64(window), 1), single))
+}
+
 func (f *fetcher) throttled(fo *fetchedPartition) bool {
 	_, paced := f.m.copyLimit(fo.p.id)
 	return paced || fo.p.fetchesThrottled.Load() && !f.m.inSync(fo.p, f.m.opt.NodeID)
@@ -125,6 +134,7 @@ func (f *fetcher) measureStream(fo *fetchedPartition, bytes int64, now time.Time
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	fo.window.record(bytes, gain, f.roundTrip.estimate(), now)
+	f.total.record(bytes, inSyncWindowGain, f.roundTrip.estimate(), now)
 	if fo.window.bytes > max(int64(f.m.opt.PieceBytes), bytes) {
 		f.roundTrip.queueing = true
 	}

@@ -13,6 +13,7 @@ import (
 	"cordwood/fsm/metadata"
 	"cordwood/fsm/partition"
 	"cordwood/logstore/record"
+	"cordwood/logstore/vfs"
 	"cordwood/transport/dialect"
 )
 
@@ -123,6 +124,51 @@ func TestStreamsKeepTheOrderOfLargeAndSmallBatches(t *testing.T) {
 			require.NotZero(t, p.fetch.stream)
 		})
 	}
+}
+
+func TestHungAppendHoldsBackNoOtherStream(t *testing.T) {
+	disk := newHeldDisk()
+	disk.least = largeFetchBytes
+	disks := []vfs.FS{vfs.NewMem(time.Now), disk}
+	nextDisk := func() vfs.FS {
+		next := disks[0]
+		disks = disks[1:]
+		return next
+	}
+	c := newLiveOn(t, nextDisk, func(o *Options) {
+		o.LagMax, o.Delay = time.Hour, func() time.Duration { return time.Millisecond }
+	}, 1, 2)
+	c.create(2, []int32{1, 2}, []int32{1, 2})
+	for name := range 2 {
+		c.write(0, name, partition.AcksAll)
+		c.write(1, name, partition.AcksAll)
+	}
+
+	release := disk.hold()
+	defer release()
+	large := record.NewBatch(0, record.NewRecord{Value: make([]byte, largeFetchBytes)})
+	h, err := record.ParseHeader(large)
+	require.NoError(t, err)
+	id := c.head(0).ID
+	pending := c.nodes[1].m.Produce(t.Context(), &partition.ProduceRequest{Acks: partition.AcksAll, Timeout: time.Hour,
+		Partitions: []partition.ProducePartition{{ID: id, Records: large, Header: h}}})
+	<-disk.arrived
+	for name := range 2 * maxQueuedEntries {
+		require.NoError(t, c.nodes[1].send(t.Context(), 0, name, 1).Err)
+		require.NoError(t, c.nodes[1].send(t.Context(), 1, name, partition.AcksAll).Err)
+	}
+	require.False(t, pending.Ready())
+	release()
+	require.NoError(t, pending.Wait(t.Context())[0].Err)
+	c.write(0, 1, partition.AcksAll)
+	require.True(t, bytes.Equal(rawLog(t, c.nodes[1].m.find(id)), rawLog(t, c.nodes[2].m.find(id))))
+}
+
+func TestResponsesOfAWindowShareOneLimit(t *testing.T) {
+	f := &fetcher{m: &Manager{opt: Options{FetchMaxBytes: 3200}}}
+	require.Equal(t, []int32{3200, 100}, []int32{f.responseBytes(1), f.responseBytes(32)})
+	f.total.bytes = 1 << 30
+	require.Equal(t, []int32{3200, 400}, []int32{f.responseBytes(2), f.responseBytes(32)})
 }
 
 func rawLog(t *testing.T, p *Partition) (all []byte) {
