@@ -15,6 +15,8 @@ type contactTracker struct {
 	stream *stream
 	config raft.NetworkTransportConfig
 
+	handling sync.RWMutex // read-locked by each incoming heartbeat; see awaitHeartbeats
+
 	mu   sync.Mutex
 	term uint64                      // latest term in which this node was leader
 	at   map[raft.ServerID]time.Time // send time of each server's last acknowledged request in that term
@@ -26,6 +28,22 @@ func newContactTracker(s *stream, config raft.NetworkTransportConfig) *contactTr
 	t := raft.NewNetworkTransportWithConfig(&config)
 	return &contactTracker{NetworkTransport: t, stream: s, config: config, at: map[raft.ServerID]time.Time{},
 		roundTrips: map[raft.ServerID]time.Duration{}}
+}
+
+// SetHeartbeatHandler implements raft.Transport.
+func (c *contactTracker) SetHeartbeatHandler(handle func(raft.RPC)) {
+	c.NetworkTransport.SetHeartbeatHandler(func(rpc raft.RPC) {
+		c.handling.RLock()
+		defer c.handling.RUnlock()
+		handle(rpc)
+	})
+}
+
+// awaitHeartbeats waits for the heartbeats that are being handled. They run on the transport's goroutines, for which raft's shutdown
+// does not wait, and raft panics if one finds the store closed. Heartbeats that begin after the shutdown do nothing.
+func (c *contactTracker) awaitHeartbeats() {
+	c.handling.Lock()
+	defer c.handling.Unlock()
 }
 
 // AppendEntries implements raft.Transport.

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"io"
+	"runtime"
 	"testing"
 	"time"
 
@@ -40,17 +41,10 @@ func TestLeaderIsCertainOnlyOfWhatAMajorityAccepted(t *testing.T) {
 }
 
 func TestVoterInNewerTermDoesNotConfirmLeader(t *testing.T) {
-	open := func() *raft.NetworkTransport {
-		transport, err := raft.NewTCPTransport("127.0.0.1:0", nil, 1, 10*time.Second, io.Discard)
-		require.NoError(t, err)
-		t.Cleanup(func() {
-			transport.CloseStreams()
-			require.NoError(t, transport.Close())
-		})
-		return transport
+	voter := loopbackTransport(t)
+	c := &contactTracker{
+		NetworkTransport: loopbackTransport(t), at: map[raft.ServerID]time.Time{}, roundTrips: map[raft.ServerID]time.Duration{},
 	}
-	voter := open()
-	c := &contactTracker{NetworkTransport: open(), at: map[raft.ServerID]time.Time{}, roundTrips: map[raft.ServerID]time.Duration{}}
 	servers := []raft.Server{{ID: "1"}, {ID: "2", Address: voter.LocalAddr()}}
 	ask := func(term, answer uint64) time.Time {
 		served := make(chan struct{})
@@ -86,4 +80,37 @@ func TestRoundTripIgnoresOutliersAndSilentServers(t *testing.T) {
 	require.Equal(t, 140*ms, c.longestRoundTrip(recently))
 	c.measured("2", 71*ms)
 	require.Equal(t, 71*ms, c.longestRoundTrip(recently))
+}
+
+func TestShutdownWaitsForHeartbeatBeingHandled(t *testing.T) {
+	leader, c := loopbackTransport(t), &contactTracker{NetworkTransport: loopbackTransport(t)}
+	began, handled := make(chan struct{}), false
+	c.SetHeartbeatHandler(func(rpc raft.RPC) {
+		close(began)
+		for c.handling.TryRLock() { // until awaitHeartbeats waits
+			c.handling.RUnlock()
+			runtime.Gosched()
+		}
+		handled = true
+		rpc.Respond(&raft.AppendEntriesResponse{}, nil)
+	})
+	sent := make(chan error, 1)
+	go func() {
+		heartbeat := &raft.AppendEntriesRequest{RPCHeader: raft.RPCHeader{Addr: []byte("leader")}, Term: 1}
+		sent <- leader.AppendEntries("2", c.LocalAddr(), heartbeat, &raft.AppendEntriesResponse{})
+	}()
+	<-began
+	c.awaitHeartbeats()
+	require.True(t, handled)
+	require.NoError(t, <-sent)
+}
+
+func loopbackTransport(t *testing.T) *raft.NetworkTransport {
+	transport, err := raft.NewTCPTransport("127.0.0.1:0", nil, 1, 10*time.Second, io.Discard)
+	require.NoError(t, err)
+	t.Cleanup(func() {
+		transport.CloseStreams()
+		require.NoError(t, transport.Close())
+	})
+	return transport
 }

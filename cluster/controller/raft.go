@@ -156,6 +156,7 @@ func (n *node) close() error {
 		errs = append(errs, n.raft.Shutdown().Error())
 	}
 	if n.contacts != nil {
+		n.contacts.awaitHeartbeats()
 		n.contacts.CloseStreams() // Close leaves the connections to other servers open
 		errs = append(errs, n.contacts.Close())
 	}
