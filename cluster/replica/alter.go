@@ -41,6 +41,13 @@ func (m *Manager) propose(c *metadata.PartitionChange) {
 	q.woken.Wake()
 }
 
+// backlogged reports whether a proposal for the partition is queued, among more than one request can take.
+func (q *alterQueue) backlogged(id record.PartitionID) bool {
+	q.mu.Lock()
+	defer q.mu.Unlock()
+	return len(q.next) > alterBatch && q.next[id] != nil
+}
+
 // take returns the next request, nil if nothing is queued.
 func (q *alterQueue) take() *kmsg.AlterPartitionRequest {
 	q.mu.Lock()

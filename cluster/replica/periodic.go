@@ -126,7 +126,8 @@ func (m *Manager) watch(p *Partition) {
 	m.periodic.watched = append(m.periodic.watched, p)
 }
 
-// tick calls Tick on the watched partitions.
+// tick calls Tick on the watched partitions. One whose ISR proposal is in a backlog waits until that is sent: a returning node rejoins
+// all ISRs at once, and retrying proposals that have not left yet would take the CPU time that sending them needs.
 func (m *Manager) tick() {
 	m.periodic.mu.Lock()
 	todo := m.periodic.watched
@@ -134,7 +135,7 @@ func (m *Manager) tick() {
 	m.periodic.mu.Unlock()
 	var again []*Partition
 	for _, p := range todo {
-		if p.Tick() {
+		if m.alter.backlogged(p.id) || p.Tick() {
 			again = append(again, p)
 		}
 	}
