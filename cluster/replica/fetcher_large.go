@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/logstore/record"
 )
 
 // largeFetchBytes is the size from which a partition's records are appended asynchronously, so that a busy topic does not delay the
