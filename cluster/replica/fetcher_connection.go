@@ -116,11 +116,13 @@ func (c *fetchConnection) send() (due time.Time, err error) {
 		if !c.needsRequest(updates) {
 			return due, nil
 		}
-		call, err := c.conn.Start(c.f.build(c.session, now))
+		req := c.f.build(c.session, now)
+		sent := c.f.m.now() // before the write, or a delay after it would make the round trip look shorter
+		call, err := c.conn.Start(req)
 		if err != nil {
 			return due, err
 		}
-		c.inflight = append(c.inflight, inflightFetch{seq: c.session.seq, call: call, sent: c.f.m.now()})
+		c.inflight = append(c.inflight, inflightFetch{seq: c.session.seq, call: call, sent: sent})
 	}
 }
 
