@@ -42,8 +42,8 @@ func newMetrics(held func() int64) *metrics {
 			Name: "cordwood_request_errors_total", Help: "Errors in responses, one for each topic, partition or other item that has one.",
 		}, []string{"api", "error"}),
 		seconds: prometheus.NewHistogramVec(prometheus.HistogramOpts{
-			Name: "cordwood_request_seconds",
-			Help: "Time from reading a request to sending its response, including waits. An idle, distant follower's Fetch waits up to 16 s.",
+			Name:    "cordwood_request_seconds",
+			Help:    "Time from reading a request to sending its response, including waits. An idle, distant follower's Fetch waits up to 16 s.",
 			Buckets: []float64{.0001, .0003, .001, .003, .01, .03, .1, .3, 1, 3, 10, 30},
 		}, []string{"api"}),
 		throttled: prometheus.NewCounterVec(prometheus.CounterOpts{
