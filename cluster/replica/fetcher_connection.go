@@ -13,7 +13,7 @@ import (
 
 const (
 	responseTimeout = 10 * time.Second // in addition to MaxWait; then the connection is closed
-	dialTimeout     = 2 * time.Second
+	dialTimeout     = 4 * time.Second  // with authentication and the check of the leader's identity
 )
 
 // run keeps a session with the leader until ctx ends.
