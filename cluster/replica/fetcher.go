@@ -118,9 +118,10 @@ func (f *fetcher) schedule(fo *fetchedPartition, notBefore time.Time) {
 
 // session is a fetch session as its follower sees it.
 type session struct {
-	id    int32
-	epoch int32 // of the next request
-	seq   int64 // of the last request; see Manager.requests
+	id     int32
+	epoch  int32 // of the next request
+	seq    int64 // of the last request; see Manager.requests
+	window int   // of the last request
 }
 
 // opening reports whether the leader has yet to name the session. Until then only the first request may be in flight.
@@ -158,7 +159,7 @@ func (f *fetcher) build(s *session, now time.Time) *kmsg.FetchRequest {
 	f.forgotten = nil
 	f.mu.Unlock()
 
-	s.seq = f.m.requests.Add(1)
+	s.seq, s.window = f.m.requests.Add(1), window
 	q := partition.FetchRequest{
 		ReplicaID: f.m.opt.NodeID, BrokerEpoch: f.m.brokerEpoch(), Sequence: s.seq, SessionID: s.id, SessionEpoch: s.epoch,
 		MaxWait: f.m.opt.FetchWaitMax, MinBytes: 1, MaxBytes: responseBytes, Forgotten: forgotten,

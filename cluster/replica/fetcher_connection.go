@@ -131,7 +131,9 @@ func (c *fetchConnection) needsRequest(hasUpdates bool) bool {
 		return len(c.inflight) == 0
 	}
 	window := c.f.window()
-	return len(c.inflight) < window || hasUpdates && len(c.inflight) < inFlightLimit(window)
+	// The leader holds as many requests as the last one said. Waiting at a lower limit would mean waiting for those to expire.
+	limit := inFlightLimit(max(window, c.session.window))
+	return len(c.inflight) < window || hasUpdates && len(c.inflight) < limit
 }
 
 // deadline returns when the oldest request times out.

@@ -104,7 +104,8 @@ func (f *fetcher) nextMode(fo *fetchedPartition, window int) (mode fetchMode, ma
 	if !fo.streaming {
 		return fetchOnce, f.m.opt.PieceBytes
 	}
-	maxBytes = max(f.m.opt.PieceBytes, int32(min(fo.window.bytes, int64(f.m.opt.FetchMaxBytes))))
+	least, _ := f.windowPolicy(fo)
+	maxBytes = int32(max(least, min(fo.window.bytes, int64(f.m.opt.FetchMaxBytes))))
 	if wasStreaming {
 		return continueStream, maxBytes
 	}
@@ -125,17 +126,23 @@ func (f *fetcher) throttled(fo *fetchedPartition) bool {
 	return paced || fo.p.fetchesThrottled.Load() && !f.m.inSync(fo.p, f.m.opt.NodeID)
 }
 
+// windowPolicy returns the least window of a stream, and its gain. Replicas that catch up are many and always have records to fetch, so
+// on a slow link their least windows are the queue.
+func (f *fetcher) windowPolicy(fo *fetchedPartition) (least int64, gain float64) {
+	if f.m.inSync(fo.p, f.m.opt.NodeID) {
+		return int64(f.m.opt.PieceBytes), inSyncWindowGain
+	}
+	return max(1, int64(f.m.opt.PieceBytes)/4), catchUpWindowGain
+}
+
 // measureStream adapts the window of fo to an entry that it has appended.
 func (f *fetcher) measureStream(fo *fetchedPartition, bytes int64, now time.Time) {
-	gain := catchUpWindowGain
-	if f.m.inSync(fo.p, f.m.opt.NodeID) {
-		gain = inSyncWindowGain
-	}
+	least, gain := f.windowPolicy(fo)
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	fo.window.record(bytes, gain, f.roundTrip.estimate(), now)
 	f.total.record(bytes, inSyncWindowGain, f.roundTrip.estimate(), now)
-	if fo.window.bytes > max(int64(f.m.opt.PieceBytes), bytes) {
+	if fo.window.bytes > max(least, bytes) {
 		f.roundTrip.queueing = true
 	}
 }

@@ -4,6 +4,7 @@ import (
 	"bytes"
 	"context"
 	"errors"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -162,6 +163,22 @@ func TestHungAppendHoldsBackNoOtherStream(t *testing.T) {
 	require.NoError(t, pending.Wait(t.Context())[0].Err)
 	c.write(0, 1, partition.AcksAll)
 	require.True(t, bytes.Equal(rawLog(t, c.nodes[1].m.find(id)), rawLog(t, c.nodes[2].m.find(id))))
+}
+
+// No request expires here, so a commit needs the follower to tell the leader of its smaller window.
+func TestCommitsContinueWhenTheWindowShrinks(t *testing.T) {
+	var delay atomic.Int64
+	delay.Store(int64(20 * time.Millisecond))
+	c := newLive(t, func(o *Options) {
+		o.FetchWaitMax, o.LagMax, o.Delay = time.Hour, 3*time.Hour, func() time.Duration { return time.Duration(delay.Load()) }
+	}, 1, 2)
+	c.create(2, []int32{1, 2})
+	c.write(0, 1, partition.AcksAll)
+	c.write(0, 2, partition.AcksAll)
+	delay.Store(0)
+	for name := range 5 {
+		require.NoError(t, c.nodes[1].send(t.Context(), 0, 3+name, partition.AcksAll).Err)
+	}
 }
 
 func TestResponsesOfAWindowShareOneLimit(t *testing.T) {
