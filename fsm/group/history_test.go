@@ -81,6 +81,23 @@ func (w *world) joinReading(member string, sub kmsg.ConsumerMemberMetadata) Tick
 	return w.send(req)
 }
 
+func TestHistoryExplainsARebalanceThatPrecedesItsTopicChange(t *testing.T) {
+	for lag, want := range map[time.Duration]string{maxMetadataLag: topicsChanged, maxMetadataLag + time.Millisecond: leaderAsked} {
+		w := newWorld(t)
+		id := w.topic("t", 1)
+		m, _ := w.stable(1)
+		sub := kmsg.ConsumerMemberMetadata{Topics: []string{"t"}}
+		for range 2 {
+			w.pass(time.Second)
+			w.sync(m[0], response[*kmsg.JoinGroupResponse](w, w.joinReading(m[0], sub)).Generation, nil)
+		}
+		require.Equal(t, leaderAsked, w.history().Past[0].Causes[0].Reason)
+		w.pass(lag)
+		w.notifyTopics(w.apply(&metadata.CreatePartitions{Topics: []metadata.MorePartitions{{Topic: id, First: 1, Assignment: [][]int32{{1}}}}}))
+		require.Equal(t, want, w.history().Past[0].Causes[0].Reason)
+	}
+}
+
 func TestHistoryReportsWhyAMemberJoinsAgain(t *testing.T) {
 	owned := []kmsg.ConsumerMemberMetadataOwnedPartition{{Topic: "t", Partitions: []int32{0}}}
 	for want, c := range map[string]struct {

@@ -11,6 +11,7 @@ const (
 	topicsChanged        = "its topics changed"
 	subscriptionChanged  = "a member changed what it reads"
 	staticMemberReturned = "a static member came back"
+	leaderAsked          = "the leader asked for it"
 )
 
 // topicChange records that a topic was created, deleted or had its partitions changed.
@@ -23,6 +24,8 @@ const (
 	maxTopicChanges = 100 // per shard
 	// metadataRefreshWindow is how long clients may take to see that a topic changed: their metadata.max.age.ms is 5 minutes.
 	metadataRefreshWindow = 10 * time.Minute
+	// maxMetadataLag is how much earlier than the coordinator a client may learn of a change, from another node.
+	maxMetadataLag = 2 * time.Second
 )
 
 // recordTopicChanges keeps recent changes to explain rebalances. Classic clients detect the changes themselves.
@@ -31,6 +34,22 @@ func (s *Shard) recordTopicChanges(topics []string) {
 		s.topicChanges = append(s.topicChanges, topicChange{name, s.now.Wall})
 	}
 	s.topicChanges = slices.Delete(s.topicChanges, 0, max(0, len(s.topicChanges)-maxTopicChanges))
+	for _, g := range s.groups {
+		s.explainLastRebalance(g, topics)
+	}
+}
+
+// explainLastRebalance corrects the cause of a rebalance that the group's leader started because it saw these changes first.
+func (s *Shard) explainLastRebalance(g *Group, changed []string) {
+	if len(g.history) == 0 {
+		return
+	}
+	last := &g.history[len(g.history)-1]
+	unexplained := last.Causes[0].Reason == leaderAsked && s.now.Wall-last.Began <= maxMetadataLag.Milliseconds()
+	if unexplained && slices.ContainsFunc(changed, g.subscription().has) {
+		last.Causes = slices.Clone(last.Causes) // a History may still refer to them
+		last.Causes[0] = Cause{Reason: topicsChanged, Says: last.Causes[0].Says}
+	}
 }
 
 // topicsRecentlyChanged reports whether a subscribed topic changed since the last rebalance began.
@@ -59,7 +78,7 @@ func (s *Shard) rejoinCause(g *Group, m, next *member) Cause {
 	case s.topicsRecentlyChanged(g):
 		return Cause{Reason: topicsChanged} // the leader watches the metadata for the group
 	}
-	return Cause{Reason: "the leader asked for it", By: m.identity()}
+	return Cause{Reason: leaderAsked, By: m.identity()}
 }
 
 // subscription returns the member's subscription. It is empty if malformed or if the protocol type is not "consumer".
