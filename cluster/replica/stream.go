@@ -61,9 +61,12 @@ func (s *stream) report(offset int64) {
 	}
 }
 
-// A stream's window is this many times what its follower appended in the last round trip. It grows while it is the limit. Once the link or
-// the disk is, the surplus waits in a queue, and delays the commits of other partitions by one round trip or half of one.
+// A stream's window is the gain times what its follower appended in the last cycle: a round trip, and the time to send and append a large
+// entry. It grows while it is the limit. Once the link or the disk is, the surplus waits in a queue, and delays the commits of other
+// partitions by about one cycle or half of one.
 const (
+	entryTime = 10 * time.Millisecond
+
 	inSyncWindowGain  = 2.0
 	catchUpWindowGain = 1.5
 )
@@ -78,12 +81,12 @@ type streamWindow struct {
 // record counts an appended entry. The window shrinks gradually, so that a pause does not slow the next burst.
 func (w *streamWindow) record(bytes int64, gain float64, roundTrip time.Duration, now time.Time) {
 	w.appended += bytes
-	elapsed := now.Sub(w.since)
-	if elapsed <= roundTrip {
+	cycle, elapsed := roundTrip+entryTime, now.Sub(w.since)
+	if elapsed < cycle {
 		return
 	}
-	perRoundTrip := float64(w.appended) * float64(roundTrip) / float64(elapsed)
-	w.bytes = max(int64(gain*perRoundTrip), w.bytes*3/4)
+	perCycle := float64(w.appended) * float64(cycle) / float64(elapsed)
+	w.bytes = max(int64(gain*perCycle), w.bytes*3/4)
 	w.appended, w.since = 0, now
 }
 

@@ -46,13 +46,13 @@ func TestRoundTripEstimateIgnoresQueues(t *testing.T) {
 	require.EqualValues(t, 2, measure(2), "it falls at once")
 }
 
-// The link delivers the window in each round trip, up to its capacity.
+// The link delivers the window in each cycle, up to its capacity.
 func TestStreamWindowSettlesNearTheCapacityOfTheLink(t *testing.T) {
 	const roundTrip, least, capacity = 20 * time.Millisecond, 256 << 10, 3 << 20
 	var w streamWindow
 	now := time.Unix(1, 0)
 	for range 8 {
-		now = now.Add(roundTrip + 1)
+		now = now.Add(roundTrip + entryTime)
 		w.record(min(max(w.bytes, least), capacity), inSyncWindowGain, roundTrip, now)
 	}
 	require.InDelta(t, 2*capacity, w.bytes, 2)
