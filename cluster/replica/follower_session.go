@@ -25,9 +25,11 @@ type followerSession struct {
 	next    int32                                    // session epoch of the next request
 	parts   map[record.PartitionID]*sessionPartition // nil once the session is closed
 	ready   []*sessionPartition                      // may have something to return, oldest first
+	woken   loop.Waker                               // of the request that is waiting for data
 	arrived int64                                    // requests so far
 	window  int64                                    // how many of the latest requests may return data; older ones return at once
-	woken   loop.Waker                               // of the request that is waiting for data
+	// superseded is the index of the latest such request. It never falls: one that has seen this does not wait to be woken.
+	superseded int64
 	// nextResponse is when a response may follow the previous one while the follower's requests run short.
 	nextResponse time.Time
 }
@@ -111,7 +113,7 @@ type followerFetch struct {
 // closed. The caller holds the session's mu.
 func (f *followerFetch) superseded() bool {
 	l := f.followerSession
-	return l.parts == nil || l.arrived-f.index >= l.window
+	return l.parts == nil || f.index <= l.superseded
 }
 
 // fetchFollower records a follower's fetch offsets and adds the request to its session.
@@ -148,6 +150,7 @@ func (m *Manager) fetchFollower(req *partition.FetchRequest) partition.PendingFe
 	l.arrived++
 	f.index = l.arrived
 	l.window = int64(min(max(req.Window, 1), maxWindow))
+	l.superseded = max(l.superseded, l.arrived-l.window)
 	l.woken.Wake() // the oldest request may be superseded now
 	l.mu.Unlock()
 	for _, id := range req.Forgotten {

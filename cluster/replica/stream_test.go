@@ -87,6 +87,10 @@ func TestLeaderHoldsAWindowOfRequests(t *testing.T) {
 	}
 	require.True(t, held[0].superseded())
 	require.False(t, held[1].superseded())
+	wider := dialect.ReadFetch(follower.ask(1).req)
+	wider.Window = maxWindow
+	leader.m.Fetch(t.Context(), &wider)
+	require.True(t, held[0].superseded(), "it may already be returning")
 
 	wait := leader.m.opt.FetchWaitMax
 	w.now = w.now.Add(wait)
