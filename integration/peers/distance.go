@@ -10,6 +10,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"cordwood/integration/harness"
 )
 
 // distanceRun is the default length of a measurement.
@@ -36,6 +38,10 @@ func (o *distanceOptions) register(f *flag.FlagSet) {
 	f.IntVar(&o.producers, "producers", 20, "producers that share the 200 records/s of the row latency")
 	f.IntVar(&o.catchUpMB, "catch-up-mb", 200, "MB that the new replica copies in the row catch-up")
 }
+
+// settleTime passes between a change of the delay and the load. A real distance is constant, and idle followers need this long to measure
+// a new one.
+const settleTime = 5 * time.Second
 
 // distancePlan is what the flags select: every row is measured at every round-trip time on every system.
 type distancePlan struct {
@@ -185,6 +191,9 @@ func (b *distanceBench) runCell(ctx context.Context, c cluster, cell distanceCel
 	}
 	b.delay.setRoundTrip(cell.roundTrip)
 	defer b.delay.setRoundTrip(0)
+	if err := harness.Sleep(ctx, settleTime); err != nil {
+		return distanceResult{}, err
+	}
 	before := b.delay.forwarded.Load()
 	profiled := b.startProfiles(ctx, c, fmt.Sprintf("%s-%dms", cell.row, cell.roundTrip.Milliseconds()), round, b.fixedRate.duration)
 	var r distanceResult
