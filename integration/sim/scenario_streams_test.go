@@ -166,7 +166,7 @@ type steadyLoad struct {
 	requests, responses []*fetch // of C, in flight
 }
 
-// run goes on for a time, or until done returns true, and reports which.
+// run continues for a time, or until done returns true, and reports which.
 func (s *steadyLoad) run(t *testing.T, w *World, limit time.Duration, done func() bool) bool {
 	t.Helper()
 	const step, delay = 100 * time.Millisecond, 2

@@ -108,7 +108,7 @@ func (w *Window) hold(now time.Time) time.Duration {
 	if !w.holding(now) {
 		w.heldSince = now
 	}
-	return w.patience() - now.Sub(w.heldSince)
+	return w.maxHold() - now.Sub(w.heldSince)
 }
 
 // holding reports whether requests may have been waiting since heldSince. After a whole timeout, none of them is left.
@@ -116,7 +116,7 @@ func (w *Window) holding(now time.Time) bool {
 	return !w.heldSince.IsZero() && now.Sub(w.heldSince) < w.timeout
 }
 
-func (w *Window) patience() time.Duration { return min(w.lagMax, w.timeout/2) }
+func (w *Window) maxHold() time.Duration { return min(w.lagMax, w.timeout/2) }
 
 // Held returns how long the current request may have waited for acknowledgements that did not come.
 func (w *Window) Held() time.Duration {
@@ -132,7 +132,7 @@ func (w *Window) Held() time.Duration {
 	if !w.holding(now) {
 		return 0
 	}
-	return min(now.Sub(w.heldSince), w.patience())
+	return min(now.Sub(w.heldSince), w.maxHold())
 }
 
 // Add counts a request that was appended and waits for followers, at most for timeout. Call Done exactly once, in the order of Add.
