@@ -51,6 +51,7 @@ type conn struct {
 	peerKind    atomic.Int32 // see classifyPeer
 	inReserve   atomic.Bool  // holds a slot of the admin reserve; written under Server.mu
 	evicted     atomic.Bool  // closed to admit another connection
+	served      atomic.Bool  // has responded to a request that is not part of a handshake
 	failure     error        // why the writer closed the connection; read only after it has exited
 }
 
@@ -117,6 +118,11 @@ func (c *conn) serve() {
 		close(c.queue)
 		c.writer.Wait()
 	}
+	if c.draining.Load() && !c.served.Load() {
+		// Clients open connections just when leadership moves. If one ends normally before its first response, franz-go assumes
+		// that it was rejected and fails its buffered records. It retries after a reset.
+		c.reset()
+	}
 	if c.ctx.Err() == nil {
 		c.sendCloseNotify()
 	}
@@ -140,6 +146,14 @@ func (c *conn) serve() {
 func (c *conn) abort() {
 	c.cancel()
 	_ = c.raw.Close()
+}
+
+// reset is abort with a TCP reset, which clients take for a network failure.
+func (c *conn) reset() {
+	if tcp, ok := c.raw.(*net.TCPConn); ok {
+		_ = tcp.SetLinger(0) // if it fails, the connection closes normally
+	}
+	c.abort()
 }
 
 // drain closes the connection after it has responded to the requests already read.
@@ -299,11 +313,13 @@ func (c *conn) finish(p *pending) error {
 	case p.resp.None:
 		return nil
 	case p.resp.Close || p.resp.Body == nil && p.resp.Pieces == nil:
-		if tcp, ok := c.raw.(*net.TCPConn); ok && p.resp.Reset {
-			_ = tcp.SetLinger(0) // if it fails, the connection closes normally
-			c.abort()
+		if p.resp.Reset {
+			c.reset()
 		}
 		return &closedByHandler{p.resp.Reason, p.resp.Fault}
+	}
+	if !isHandshake(p.req.Key) {
+		c.served.Store(true)
 	}
 	err := c.send(p)
 	if err == nil && p.resp.Last {
@@ -311,6 +327,15 @@ func (c *conn) finish(p *pending) error {
 	}
 	c.server.observe(p.req.Key, time.Since(p.start))
 	return err
+}
+
+// isHandshake reports whether a request only prepares a connection for use.
+func isHandshake(key int16) bool {
+	switch kmsg.Key(key) {
+	case kmsg.ApiVersions, kmsg.SASLHandshake, kmsg.SASLAuthenticate:
+		return true
+	}
+	return false
 }
 
 // send encodes and sends, with the encoded bytes counted in the budget.

@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/transport"
 )
@@ -20,4 +21,28 @@ func TestHandlerResetsConnection(t *testing.T) {
 	require.NoError(t, err)
 	_, err = io.ReadAll(c)
 	require.ErrorIs(t, err, syscall.ECONNRESET)
+}
+
+// franz-go fails its buffered records if a connection ends normally before the first response after the handshake.
+func TestShutdownResetsOnlyConnectionsThatServedNoRequest(t *testing.T) {
+	for name, tc := range map[string]struct {
+		requests []kmsg.Request
+		want     error
+	}{
+		"after the handshake": {[]kmsg.Request{kmsg.NewPtrApiVersionsRequest()}, syscall.ECONNRESET},
+		"after a request":     {[]kmsg.Request{kmsg.NewPtrApiVersionsRequest(), metadata(1)}, nil},
+	} {
+		t.Run(name, func(t *testing.T) {
+			srv := start(t, &stub{}, nil)
+			c := dialRaw(t, srv, "external")
+			for _, req := range tc.requests {
+				_, err := c.Write(frameOf(1, req))
+				require.NoError(t, err)
+				readFrame(t, c)
+			}
+			require.NoError(t, srv.Shutdown(t.Context()))
+			_, err := io.ReadAll(c)
+			require.ErrorIs(t, err, tc.want)
+		})
+	}
 }

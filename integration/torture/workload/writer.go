@@ -100,6 +100,7 @@ func StartWriter(opt WriterOptions) (*Writer, error) {
 		kgo.RecordDeliveryTimeout(90 * time.Second),
 		kgo.ProduceRequestTimeout(5 * time.Second),
 		kgo.DialTimeout(time.Second),
+		kgo.AlwaysRetryEOF(), // a node that is killed, or of an earlier release, may close a connection before its first response
 	}, opt.Client...)...)
 	if err != nil {
 		return nil, err
