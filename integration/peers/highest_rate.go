@@ -124,11 +124,18 @@ func (b *highestRateBench) search(ctx context.Context, c cluster, t trial, jvmWa
 // runSteps fails if a step loses, duplicates or fails a record.
 func (b *bench) runSteps(ctx context.Context, c cluster, t trial, live *stream) (found searchResult, err error) {
 	c.profiled = nil
-	live.maxP99 = p99Limit
-	defer func() { live.maxP99 = 0 }()
+	overloaded := false
 	found.bracket, err = searchRate(t.scenario.rate, func(rate int) (bool, error) {
 		t.scenario.rate = rate
+		// A failing step ends within a moment. Without time to recover, one overload would fail every lower rate in turn.
+		if overloaded {
+			if _, err := live.run(ctx, rate, t.scenario.duration); err != nil {
+				return false, fmt.Errorf("recovering at %s records/s: %w", thousands(rate), err)
+			}
+		}
+		live.maxP99 = p99Limit
 		r, err := b.observe(ctx, c, t, live, "")
+		live.maxP99 = 0
 		if err == nil {
 			err = live.verify(ctx)
 		}
@@ -136,6 +143,7 @@ func (b *bench) runSteps(ctx context.Context, c cluster, t trial, live *stream) 
 			return false, fmt.Errorf("at %s records/s: %w", thousands(rate), err)
 		}
 		passed := r.p99 < p99Limit
+		overloaded = !passed
 		verdict := "fails"
 		if passed {
 			verdict, found.best = "passes", r
