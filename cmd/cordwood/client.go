@@ -25,6 +25,7 @@ func (a *app) connect(ctx context.Context, opts ...kgo.Opt) (*client.Client, err
 		return nil, err
 	}
 	o.Timeout, o.Version, o.OnGap, o.OnSeed, o.Kafka = a.timeout, buildVersion(), a.noteGap, a.noteSeed, opts
+	o.FollowProgress = true
 	return client.Connect(ctx, o)
 }
 

@@ -33,6 +33,8 @@ type Options struct {
 	// responds at first. Connect keeps retrying. May be nil.
 	OnSeed func(address string, err error)
 	Kafka  []kgo.Opt // further options of the Kafka client, such as those of a producer
+	// FollowProgress lets a request or response take any time while its bytes keep moving. Kafka must then have no option for dialing.
+	FollowProgress bool
 }
 
 // Gap describes a part of a result that is missing because a node did not respond.
@@ -93,7 +95,7 @@ func (o *Options) open(more ...kgo.Opt) (*kgo.Client, error) {
 		// The proxy of a killed container may still accept connections and close them. probeSeeds has already ruled out non-brokers.
 		kgo.AlwaysRetryEOF(),
 		kgo.MetadataMinAge(retryInterval),
-	}, append(o.Security.Options(), o.Kafka...)...)
+	}, append(o.connectionOptions(), o.Kafka...)...)
 	if o.Version != "" {
 		opts = append(opts, kgo.SoftwareNameAndVersion("cordwood", strings.ReplaceAll(o.Version, "+", "-")))
 	}
