@@ -31,12 +31,15 @@ func newBackupCommand(a *app) *cobra.Command {
 	cmd := group("backup", "Back up topics to a directory or S3, and restore them at the same offsets", nil,
 		newBackupCreate(a, f), newBackupList(a, f), newBackupVerify(a, f), newBackupRestore(a, f), newBackupPrune(a, f))
 	flags := cmd.PersistentFlags()
-	flags.DurationVar(&f.store.Timeout, "store-timeout", 2*time.Minute, "Time limit for one read, write or listing, including retries")
+	flags.DurationVar(&f.store.Timeout, "store-timeout", 2*time.Minute, "How long a read, write or listing may make no progress")
 	flags.StringVar(&f.store.S3.Endpoint, "s3-endpoint", "", "URL of the S3 service; required for s3:// (AWS_ENDPOINT_URL_S3)")
 	flags.StringVar(&f.store.S3.Region, "s3-region", "", "Region of the bucket (AWS_REGION)")
 	flags.StringVar(&f.store.S3.CAFile, "s3-ca", "", "PEM file with the CA of the S3 service (AWS_CA_BUNDLE)")
 	flags.StringVar(&f.store.S3.CredentialsFile, "s3-credentials", "",
 		"AWS credentials file; without it, AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY are used")
+	flags.StringVar(&f.store.S3.Addressing, "s3-addressing", "auto", "Where a request names the bucket: auto, path or virtual-host")
+	flags.StringVar(&f.store.S3.Encryption, "s3-encryption", "", "Server-side encryption: AES256 or aws:kms (default: that of the bucket)")
+	flags.StringVar(&f.store.S3.KMSKey, "s3-kms-key", "", "Id of the key for aws:kms (default: that of the service)")
 	flags.StringVar(&f.store.S3.Auth, "s3-auth", store.AuthStatic, "Source of S3 credentials: static, web-identity or instance-role")
 	return cmd
 }

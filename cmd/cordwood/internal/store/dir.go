@@ -63,7 +63,7 @@ func makeDir(root *os.Root, name string) error {
 	return syncDir(root.Open(path.Dir(name)))
 }
 
-func (d dir) Put(_ context.Context, key string, parts ...[]byte) error {
+func (d dir) Put(ctx context.Context, key string, parts ...[]byte) error {
 	return d.with(func(root *os.Root) error {
 		if err := makeDir(root, path.Dir(key)); err != nil {
 			return err
@@ -75,6 +75,7 @@ func (d dir) Put(_ context.Context, key string, parts ...[]byte) error {
 		}
 		for i := 0; i < len(parts) && err == nil; i++ {
 			_, err = f.Write(parts[i])
+			watchdogOf(ctx).advance(len(parts[i]))
 		}
 		if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
 			err = root.Rename(partial, key)
@@ -86,13 +87,15 @@ func (d dir) Put(_ context.Context, key string, parts ...[]byte) error {
 	})
 }
 
-func (d dir) Get(_ context.Context, key string, limit int64) ([]byte, error) {
-	return d.read(key, func(f *os.File, size int64) ([]byte, error) { return readObject(f, size, limit) })
+func (d dir) Get(ctx context.Context, key string, limit int64) ([]byte, error) {
+	return d.read(key, func(f *os.File, size int64) ([]byte, error) {
+		return readObject(watchedReader{f, watchdogOf(ctx)}, size, limit)
+	})
 }
 
-func (d dir) GetRange(_ context.Context, key string, position, size int64) ([]byte, error) {
+func (d dir) GetRange(ctx context.Context, key string, position, size int64) ([]byte, error) {
 	return d.read(key, func(f *os.File, end int64) ([]byte, error) {
-		return readObject(io.NewSectionReader(f, position, size), min(size, max(0, end-position)), size)
+		return readObject(watchedReader{io.NewSectionReader(f, position, size), watchdogOf(ctx)}, min(size, max(0, end-position)), size)
 	})
 }
 
@@ -111,9 +114,10 @@ func (d dir) read(key string, read func(f *os.File, size int64) ([]byte, error))
 	return data, err
 }
 
-func (d dir) List(_ context.Context, name string) (entries []Entry, err error) {
+func (d dir) List(ctx context.Context, name string) (entries []Entry, err error) {
 	err = d.with(func(root *os.Root) error {
 		return fs.WalkDir(root.FS(), name, func(key string, e fs.DirEntry, err error) error {
+			watchdogOf(ctx).advance(len(key))
 			var info fs.FileInfo
 			if err == nil && !e.IsDir() {
 				if info, err = e.Info(); err == nil {

@@ -11,9 +11,9 @@ import (
 	"net/http"
 	"net/url"
 	"strings"
-	"sync/atomic"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
 	"cordwood/configs/textfile"
@@ -26,6 +26,9 @@ type S3Options struct {
 	CAFile          string
 	Auth            string // AuthStatic if empty
 	CredentialsFile string
+	Addressing      string // path or virtual-host; empty or auto: the latter for the services that are known to need it
+	Encryption      string // on the server: AES256 or aws:kms; empty: the bucket's default
+	KMSKey          string // for aws:kms; empty: the service's default
 	Getenv          func(name string) string
 }
 
@@ -34,7 +37,8 @@ type s3 struct {
 	bucket string
 	prefix string // empty, or ends with a slash
 
-	reached atomic.Bool // a call has succeeded
+	encryption encrypt.ServerSide // may be nil
+	transport  *watchedTransport
 }
 
 // openS3 opens bucket/prefix.
@@ -60,11 +64,37 @@ func openS3(location string, opt S3Options) (*s3, error) {
 	if err != nil {
 		return nil, err
 	}
-	client, err := minio.NewCore(endpoint.Host, &minio.Options{
-		Creds: creds, Secure: endpoint.Scheme == "https", Transport: transport, MaxRetries: libraryAttempts,
+	lookup, known := bucketLookups[cmp.Or(opt.Addressing, "auto")]
+	if !known {
+		return nil, errors.New("--s3-addressing must be auto, path or virtual-host")
+	}
+	s := &s3{bucket: bucket, prefix: prefix, transport: &watchedTransport{RoundTripper: transport}}
+	if s.encryption, err = opt.encryption(); err != nil {
+		return nil, err
+	}
+	s.client, err = minio.NewCore(endpoint.Host, &minio.Options{
+		Creds: creds, Secure: endpoint.Scheme == "https", Transport: s.transport, MaxRetries: libraryAttempts, BucketLookup: lookup,
 		Region: cmp.Or(opt.Region, opt.Getenv("AWS_REGION"), opt.Getenv("AWS_DEFAULT_REGION")),
 	})
-	return &s3{client: client, bucket: bucket, prefix: prefix}, err
+	return s, err
+}
+
+var bucketLookups = map[string]minio.BucketLookupType{
+	"auto": minio.BucketLookupAuto, "path": minio.BucketLookupPath, "virtual-host": minio.BucketLookupDNS,
+}
+
+func (o *S3Options) encryption() (encrypt.ServerSide, error) {
+	switch {
+	case o.Encryption == "aws:kms":
+		return encrypt.NewSSEKMS(o.KMSKey, nil)
+	case o.KMSKey != "":
+		return nil, errors.New("--s3-kms-key needs --s3-encryption aws:kms")
+	case o.Encryption == "AES256":
+		return encrypt.NewSSE(), nil
+	case o.Encryption != "":
+		return nil, errors.New("--s3-encryption must be AES256 or aws:kms")
+	}
+	return nil, nil
 }
 
 // parseEndpoint does not repeat a bad value, which may hold credentials.
@@ -101,9 +131,9 @@ func (s *s3) Put(ctx context.Context, key string, parts ...[]byte) error {
 	for _, part := range parts {
 		size += int64(len(part))
 	}
-	return s.retry(ctx, func() error {
+	return s.retry(ctx, func(ctx context.Context) error {
 		_, err := s.client.Client.PutObject(ctx, s.bucket, s.prefix+key, io.NewSectionReader(joined(parts), 0, size), size,
-			minio.PutObjectOptions{SendContentMd5: true, DisableMultipart: true, DisableContentSha256: true})
+			minio.PutObjectOptions{SendContentMd5: true, DisableMultipart: true, DisableContentSha256: true, ServerSideEncryption: s.encryption})
 		return err
 	})
 }
@@ -139,7 +169,7 @@ func (s *s3) GetRange(ctx context.Context, key string, position, size int64) ([]
 }
 
 func (s *s3) get(ctx context.Context, key string, limit int64, opt minio.GetObjectOptions) (data []byte, err error) {
-	err = s.retry(ctx, func() error {
+	err = s.retry(ctx, func(ctx context.Context) error {
 		body, info, _, err := s.client.GetObject(ctx, s.bucket, s.prefix+key, opt)
 		if minio.ToErrorResponse(err).StatusCode == http.StatusRequestedRangeNotSatisfiable { // the object ends before the range
 			data = nil
@@ -169,7 +199,7 @@ func (s *s3) Dirs(ctx context.Context) (names []string, err error) {
 }
 
 func (s *s3) list(ctx context.Context, prefix string, recursive bool) (entries []Entry, err error) {
-	err = s.retry(ctx, func() error {
+	err = s.retry(ctx, func(ctx context.Context) error {
 		entries = nil
 		for o := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: recursive}) {
 			if o.Err != nil {
@@ -185,5 +215,11 @@ func (s *s3) list(ctx context.Context, prefix string, recursive bool) (entries [
 }
 
 func (s *s3) Delete(ctx context.Context, key string) error {
-	return s.retry(ctx, func() error { return s.client.RemoveObject(ctx, s.bucket, s.prefix+key, minio.RemoveObjectOptions{}) })
+	err := s.retry(ctx, func(ctx context.Context) error {
+		return s.client.RemoveObject(ctx, s.bucket, s.prefix+key, minio.RemoveObjectOptions{})
+	})
+	if errors.Is(err, fs.ErrNotExist) { // unlike S3, Google Cloud Storage reports that
+		return nil
+	}
+	return err
 }

@@ -1,7 +1,6 @@
 package store
 
 import (
-	"context"
 	"crypto/tls"
 	"errors"
 	"fmt"
@@ -9,36 +8,9 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
-	"time"
 
 	"github.com/minio/minio-go/v7"
 )
-
-const (
-	libraryAttempts = 2 // it needs a second one to correct the region
-	retryInterval   = 250 * time.Millisecond
-)
-
-// retry repeats a call while the service is unavailable, so that its restart does not end a backup of hours. The library's own retries
-// last only seconds, and do not cover a response body. An endpoint that has never worked is probably wrong, and fails at once.
-func (s *s3) retry(ctx context.Context, call func() error) error {
-	deadline, _ := ctx.Deadline()
-	reserve := time.Until(deadline) / 8 // to report the last error instead of a timeout
-	for {
-		err := s.explain(call())
-		if err == nil {
-			s.reached.Store(true)
-		}
-		if !errors.Is(err, ErrUnavailable) || !s.reached.Load() || time.Until(deadline) < reserve {
-			return err
-		}
-		select {
-		case <-time.After(retryInterval):
-		case <-ctx.Done():
-			return err
-		}
-	}
-}
 
 // explain adds S3's error code, and maps an error to those of this package.
 func (s *s3) explain(err error) error {

@@ -41,7 +41,7 @@ func beginObject(w http.ResponseWriter, length, data string) {
 	_ = http.NewResponseController(w).Flush()
 }
 
-func TestS3OutageIsRetriedOnceTheServiceHasWorked(t *testing.T) {
+func TestS3OutageIsRetried(t *testing.T) {
 	t.Parallel()
 	var failures atomic.Int32
 	s := open(t, s3Options(serve(t, func(w http.ResponseWriter, r *http.Request) {
@@ -54,12 +54,6 @@ func TestS3OutageIsRetriedOnceTheServiceHasWorked(t *testing.T) {
 			beginObject(w, "4", "data")
 		}
 	}), nil))
-	failures.Store(libraryAttempts)
-	err := s.Put(t.Context(), "key", []byte("data"))
-	require.ErrorIs(t, err, ErrUnavailable)
-	require.ErrorContains(t, err, "SlowDown")
-	require.NoError(t, s.Put(t.Context(), "key", []byte("data")))
-
 	failures.Store(libraryAttempts)
 	require.NoError(t, s.Put(t.Context(), "key", []byte("data")))
 	failures.Store(1)

@@ -45,7 +45,7 @@ type Store interface {
 // Options configures Open.
 type Options struct {
 	Create  bool          // create a missing directory; a bucket must exist
-	Timeout time.Duration // of one call, including its retries
+	Timeout time.Duration // for which one call, including its retries, may make no progress
 	S3      S3Options
 }
 
@@ -67,7 +67,7 @@ func Open(location string, opt Options) (Store, error) {
 	return WithTimeout(s, opt.Timeout), nil
 }
 
-// WithTimeout limits each call of s, and adds the operation and the key to its errors.
+// WithTimeout ends each call of s that makes no progress for timeout, and adds the operation and the key to its errors.
 func WithTimeout(s Store, timeout time.Duration) Store { return limited{s, timeout} }
 
 type limited struct {
@@ -77,8 +77,8 @@ type limited struct {
 
 // within abandons a call that ignores its context, as one to a hung network file system does.
 func within[T any](ctx context.Context, l limited, op string, call func(context.Context) (T, error)) (T, error) {
-	ctx, cancel := context.WithTimeoutCause(ctx, l.timeout, fmt.Errorf("%w: no response within %s", ErrUnavailable, l.timeout))
-	defer cancel()
+	ctx, stop := watch(ctx, l.timeout)
+	defer stop()
 	type result struct {
 		value T
 		err   error

@@ -1,0 +1,78 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"io"
+	"math/rand/v2"
+	"net/http"
+	"sync/atomic"
+	"time"
+)
+
+const (
+	libraryAttempts = 2 // it needs a second one to correct the region
+	firstBackoff    = 250 * time.Millisecond
+)
+
+// retry repeats a call while the service is unavailable, so that its restart does not end a backup of hours. The library's own retries
+// last only seconds, and do not cover a response body. An endpoint that has never responded is probably wrong, and fails at once. An
+// attempt that stalls is abandoned, and the next one may stall for twice as long. ctx has the watchdog of the call.
+func (s *s3) retry(ctx context.Context, call func(context.Context) error) error {
+	overall := watchdogOf(ctx)
+	stallLimit, backoff := overall.limit/4, firstBackoff
+	maxBackoff := overall.limit / 8
+	for {
+		stalled, err := s.attempt(ctx, stallLimit, call)
+		if stalled {
+			stallLimit *= 2
+		}
+		retriable := errors.Is(err, ErrUnavailable) && (stalled || s.transport.responded.Load())
+		if !retriable || overall.left() < 2*maxBackoff { // the last error says more than a timeout
+			return err
+		}
+		backoff = min(backoff, maxBackoff)
+		select {
+		case <-time.After(backoff/2 + rand.N(backoff/2+1)): // concurrent calls must not return together after SlowDown
+		case <-ctx.Done():
+			return err
+		}
+		backoff *= 2
+	}
+}
+
+func (s *s3) attempt(ctx context.Context, stallLimit time.Duration, call func(context.Context) error) (stalled bool, err error) {
+	ctx, stop := watch(ctx, stallLimit)
+	defer stop()
+	err = call(ctx)
+	if cause := context.Cause(ctx); err != nil && errors.Is(cause, ErrUnavailable) {
+		return true, cause
+	}
+	return false, s.explain(err)
+}
+
+// watchedTransport reports the bodies of requests and responses to the watchdog of their context.
+type watchedTransport struct {
+	http.RoundTripper
+	responded atomic.Bool
+}
+
+func (t *watchedTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	w := watchdogOf(req.Context())
+	if req.Body != nil && req.Body != http.NoBody {
+		req = req.Clone(req.Context())
+		req.Body = watchedBody{watchedReader{req.Body, w}, req.Body}
+	}
+	resp, err := t.RoundTripper.RoundTrip(req)
+	if err != nil {
+		return nil, err
+	}
+	t.responded.Store(true)
+	resp.Body = watchedBody{watchedReader{resp.Body, w}, resp.Body}
+	return resp, nil
+}
+
+type watchedBody struct {
+	io.Reader
+	io.Closer
+}

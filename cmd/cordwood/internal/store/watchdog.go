@@ -1,0 +1,86 @@
+package store
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"sync"
+	"time"
+)
+
+// watchdog cancels a context when no bytes have moved for a time. A call has one, and each of its attempts has another. An attempt counts
+// as progress of the call only beyond the furthest earlier attempt, so a call ends even if every attempt fails half way.
+type watchdog struct {
+	parent *watchdog // nil for a call
+	limit  time.Duration
+
+	mu       sync.Mutex
+	timer    *time.Timer
+	moved    int64
+	deadline time.Time
+}
+
+type watchdogKey struct{}
+
+// watch returns a context that ends with ErrUnavailable as its cause after limit without progress.
+func watch(ctx context.Context, limit time.Duration) (_ context.Context, stop func()) {
+	w := &watchdog{parent: watchdogOf(ctx), limit: limit, deadline: time.Now().Add(limit)}
+	ctx, cancel := context.WithCancelCause(context.WithValue(ctx, watchdogKey{}, w))
+	w.timer = time.AfterFunc(limit, func() { cancel(fmt.Errorf("%w: no response within %s", ErrUnavailable, limit)) })
+	return ctx, func() {
+		cancel(nil)
+		w.timer.Stop()
+	}
+}
+
+// watchdogOf returns the innermost watchdog, or nil.
+func watchdogOf(ctx context.Context) *watchdog {
+	w, _ := ctx.Value(watchdogKey{}).(*watchdog)
+	return w
+}
+
+// advance records that n more bytes have moved. w may be nil.
+func (w *watchdog) advance(n int) {
+	if w == nil {
+		return
+	}
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.reach(w.moved + int64(n))
+}
+
+// reach requires mu.
+func (w *watchdog) reach(moved int64) {
+	if moved <= w.moved {
+		return
+	}
+	w.moved, w.deadline = moved, time.Now().Add(w.limit)
+	w.timer.Reset(w.limit)
+	if p := w.parent; p != nil {
+		p.mu.Lock()
+		defer p.mu.Unlock()
+		p.reach(moved)
+	}
+}
+
+// left returns the time until the context ends, unless more bytes move.
+func (w *watchdog) left() time.Duration {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	return time.Until(w.deadline)
+}
+
+// progressStep is how much a single read may move before it counts as progress.
+const progressStep = 1 << 20
+
+// watchedReader reports what is read to a watchdog.
+type watchedReader struct {
+	io.Reader
+	watchdog *watchdog
+}
+
+func (r watchedReader) Read(p []byte) (int, error) {
+	n, err := r.Reader.Read(p[:min(len(p), progressStep)])
+	r.watchdog.advance(n)
+	return n, err
+}
