@@ -89,30 +89,12 @@ func (c clientProperties) applyTLS(p *profile, flags *loginFlags) error {
 	p.TLS, p.keyPassword = true, c.take("ssl.key.password")
 	var caErr, certErr error
 	if flags.ca == "" {
-		p.CA, caErr = c.pemStore("ssl.truststore", "certificates",
-			"export it with keytool -list -rfc -keystore FILE >ca.pem and set that location and type, or pass cordwood --ca ca.pem")
-		p.CA = cmp.Or(p.CA, c.take("ssl.ca.location"))
+		caErr = c.applyTruststore(p)
 	}
 	if flags.cert == "" {
-		p.Cert, certErr = c.pemStore("ssl.keystore", "key",
-			"convert PKCS12 with openssl pkcs12 -nodes -in FILE -out client.pem and set that location and type, "+
-				"or pass cordwood --cert client.pem")
-		p.Cert, p.Key = cmp.Or(p.Cert, c.take("ssl.certificate.location")), c.take("ssl.key.location")
+		certErr = c.applyKeystore(p)
 	}
-	return errors.Join(caErr, certErr)
-}
-
-// pemStore returns the location of a Java truststore or keystore, which must be a PEM file. Other forms are errors: ignoring a
-// truststore would trust the system's CAs instead.
-func (c clientProperties) pemStore(store, inline, remedy string) (string, error) {
-	location, format := c.take(store+".location"), cmp.Or(c.take(store+".type"), "JKS")
-	if c[store+"."+inline] != "" {
-		return "", fmt.Errorf("%s.%s is not supported: save the PEM text in a file and set %[1]s.location", store, inline)
-	}
-	if location != "" && !strings.EqualFold(format, "PEM") {
-		return "", fmt.Errorf("%s.type is %s, but only PEM is supported: %s", store, format, remedy)
-	}
-	return location, nil
+	return errors.Join(caErr, certErr, c.applyHostCheck(p))
 }
 
 const (

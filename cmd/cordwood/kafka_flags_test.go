@@ -52,6 +52,8 @@ func TestCommandConfig(t *testing.T) {
 	secure := scram + "bootstrap.servers=" + n.secure + "\nsecurity.protocol=SASL_SSL\nsasl.mechanism=PLAIN\n"
 	trust := "ssl.truststore.type=PEM\nssl.truststore.location=" + n.ca + "\n"
 	mutual := "bootstrap.servers=" + n.mutual + "\nsecurity.protocol=SSL\n" + trust
+	trustJKS, trustP12, keyJKS, keyP12 := javaStores(t, n.ca, n.cert, n.key)
+	keyStore := mutual + "ssl.keystore.password=store\nssl.keystore.location="
 	jks := "ssl.truststore.location=" + fileWith(t, "trust.jks", []byte("\xfe\xed\xfe\xed"))
 	for form, text := range savedForms(scram) {
 		r := list(text)
@@ -69,7 +71,19 @@ func TestCommandConfig(t *testing.T) {
 		{scram + "linger.ms=5\n" + trust, "", exitDone, "ignoring linger.ms, ssl.truststore.location, ssl.truststore.type"},
 		{scram + "bootstrap.servers=127.0.0.1:1", "-b " + n.login, exitDone, ""},
 		{secure + jks, "--ca " + n.ca, exitDone, ""},
-		{secure + jks, "", exitConfig, "keytool"},
+		{secure + jks, "", exitConfig, "cannot be read as JKS"},
+		{secure + "ssl.truststore.location=" + trustJKS, "", exitDone, ""},
+		{secure + "ssl.truststore.password=store\nssl.truststore.location=" + trustJKS, "", exitDone, ""},
+		{secure + "ssl.truststore.password=secret\nssl.truststore.location=" + trustJKS, "", exitConfig, "password is wrong"},
+		{secure + "ssl.truststore.password=store\nssl.truststore.location=" + trustP12, "", exitDone, ""},
+		{secure + "ssl.truststore.password=secret\nssl.truststore.location=" + trustP12, "", exitConfig, "password is wrong"},
+		{secure + "ssl.truststore.password=store\nssl.truststore.location=" + keyP12, "", exitDone, ""},
+		{secure + "ssl.truststore.type=BCFKS\nssl.truststore.location=" + trustJKS, "", exitConfig, "BCFKS"},
+		{keyStore + keyJKS + "\nssl.key.password=key", "", exitDone, ""},
+		{keyStore + keyJKS, "", exitConfig, "password of its private key"},
+		{keyStore + trustJKS, "", exitConfig, "one private key"},
+		{keyStore + keyP12 + "\nssl.keystore.type=PKCS12", "", exitDone, ""},
+		{secure + trust + "ssl.endpoint.identification.algorithm=", "", exitDone, "turns off the check of host names"},
 		{secure, "", exitUnreachable, "not trusted"},
 		{secure + "ssl.truststore.certificates=x", "", exitConfig, "ssl.truststore.certificates"},
 		{scram, "--user bob", exitUsage, "there is no password"},

@@ -160,7 +160,7 @@ func TestScriptsAuthenticate(t *testing.T) {
 	for text, want := range map[string]string{
 		strings.Replace(secure, "secret", "wrong", 1): "check security.protocol",
 		secure + "ssl.cipher.suites=X\n":              "remove the unsupported client property ssl.cipher.suites",
-		secure + "ssl.truststore.type=JKS\n":          "only PEM is supported",
+		secure + "ssl.truststore.type=JKS\n":          "it is a PEM file",
 	} {
 		r := invoke(t, "", "kafka-console-consumer --topic t"+to("--command-config", text))
 		assert.Equal(t, 1, r.code)

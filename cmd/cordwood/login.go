@@ -155,7 +155,11 @@ func (a *app) tlsConfig(p *profile) (*tls.Config, error) {
 	case !on:
 		return nil, nil
 	}
-	cfg := &tls.Config{MinVersion: tls.VersionTLS12}
+	cfg := &tls.Config{MinVersion: tls.VersionTLS12, RootCAs: p.roots, Certificates: p.keyPairs}
+	if p.anyHost {
+		a.note("warning: %s turns off the check of host names: any certificate of a trusted CA is accepted", endpointIdentification)
+		verifyChainOnly(cfg)
+	}
 	var err error
 	if ca != "" {
 		cfg.RootCAs, err = certs.ReadPool(ca, os.ReadFile)

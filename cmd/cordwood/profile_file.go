@@ -2,6 +2,8 @@ package main
 
 import (
 	"bytes"
+	"crypto/tls"
+	"crypto/x509"
 	"errors"
 	"fmt"
 	"io"
@@ -30,7 +32,11 @@ type profile struct {
 
 	KeyPasswordFile string `yaml:"key_password_file"`
 
-	password, keyPassword string // only from --command-config
+	// Only from --command-config:
+	password, keyPassword string
+	roots                 *x509.CertPool    // instead of CA
+	keyPairs              []tls.Certificate // instead of Cert
+	anyHost               bool              // the nodes' host names are not verified
 }
 
 // brokerList is a sequence of addresses, or one string with commas as in bootstrap.servers.
