@@ -52,7 +52,7 @@ func (v *userDoneView) names() []string { return []string{v.Name} }
 
 func newUserCommand(a *app) *cobra.Command {
 	return group("user", "Add and remove users, and set their passwords", []string{"users"},
-		newUserList(a), newUserAdd(a), newUserPassword(a), newUserSuper(a), newUserRemove(a))
+		newUserList(a), newUserAdd(a), newUserPassword(a), newUserSuper(a), newUserRemove(a), newUserImport(a))
 }
 
 func newUserList(a *app) *cobra.Command {

@@ -43,6 +43,40 @@ func (c *Client) Accounts(ctx context.Context) ([]Account, error) {
 	return all, nil
 }
 
+// KnownUsers returns Accounts by name, and also the super users in access.super_users of the responding node.
+func (c *Client) KnownUsers(ctx context.Context) (map[string]Account, error) {
+	accounts, err := c.Accounts(ctx)
+	if err != nil {
+		return nil, err
+	}
+	_, report, err := describeACLs(ctx, c.Client, AnyRule())
+	if err != nil && !errors.Is(err, kerr.SecurityDisabled) {
+		return nil, err
+	}
+	known := map[string]Account{}
+	if report != nil {
+		for _, principal := range report.Super {
+			known[access.UserOf(principal)] = Account{Name: access.UserOf(principal), Super: true}
+		}
+	}
+	for _, a := range accounts {
+		known[a.Name] = a
+	}
+	return known, nil
+}
+
+// ReplaceCredentials gives a user exactly these credentials, and creates it if necessary. user lists the mechanisms that it has now.
+func (c *Client) ReplaceCredentials(ctx context.Context, user Account, credentials []access.Credential) error {
+	change := metadata.UserChange{Name: user.Name, Set: credentials}
+	for _, m := range access.Mechanisms {
+		replaced := slices.ContainsFunc(credentials, func(c access.Credential) bool { return c.Mechanism == m })
+		if !replaced && slices.Contains(user.Mechanisms, m.String()) {
+			change.Drop = append(change.Drop, m)
+		}
+	}
+	return c.changeUser(ctx, change)
+}
+
 // account returns a user, nil if there is none of this name.
 func (c *Client) account(ctx context.Context, name string) (*Account, error) {
 	all, err := c.Accounts(ctx)
