@@ -13,6 +13,7 @@ import (
 type restoreFlags struct {
 	backup.RestoreOptions
 	pattern, acls    string
+	skipGroups       string
 	renames, configs []string
 }
 
@@ -25,6 +26,13 @@ func (f *restoreFlags) parse() (err error) {
 	}
 	if f.Configs, err = keyValueMap("-c", f.configs); err != nil {
 		return err
+	}
+	if f.skipGroups != "" {
+		groups, err := logcopy.NewSelection(f.skipGroups)
+		if err != nil {
+			return usage("--skip-groups: " + err.Error())
+		}
+		f.SkipGroups = &groups
 	}
 	f.ACLs, err = aclScope(f.acls)
 	return err
@@ -65,5 +73,7 @@ func newBackupRestore(a *app, shared *backupFlags) *cobra.Command {
 	flags.StringVar(&f.acls, "acls", string(logcopy.ACLsSelected),
 		"ACLs to restore: selected (of the restored topics and groups), all or none")
 	flags.BoolVar(&f.Quotas, "quotas", false, "Also restore client quotas, replacing values that are set")
+	flags.StringVar(&f.skipGroups, "skip-groups", "", "Regular expression that matches whole names of groups whose offsets are not restored")
+	flags.BoolVar(&f.DryRun, "dry-run", false, "Only check, and show what would be restored")
 	return shared.copies(cmd)
 }

@@ -86,9 +86,17 @@ type backupRestoredView struct {
 func (v *backupRestoredView) table(w io.Writer, _ bool) {
 	_, _ = fmt.Fprintln(w, "TOPIC\tFROM\tPARTITIONS\tSIZE\tABORTED TRANSACTIONS")
 	for _, t := range v.Topics {
-		_, _ = fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%d\n", t.Name, t.Source, t.Partitions, client.Bytes(t.Bytes), t.Aborted)
+		aborted := fmt.Sprint(t.Aborted)
+		if v.DryRun { // it reads no records
+			aborted = "unknown"
+		}
+		_, _ = fmt.Fprintf(w, "%s\t%s\t%d\t%s\t%s\n", t.Name, t.Source, t.Partitions, client.Bytes(t.Bytes), aborted)
 	}
-	_, _ = fmt.Fprintf(w, "restored backup %s, with %s, %s and %s\n", v.ID, count(v.Groups, "group"), count(v.ACLs, "ACL"),
+	verb := "restored"
+	if v.DryRun {
+		verb = "would restore"
+	}
+	_, _ = fmt.Fprintf(w, "%s backup %s, with %s, %s and %s\n", verb, v.ID, count(v.Groups, "group"), count(v.ACLs, "ACL"),
 		count(v.Quotas, "quota"))
 }
 

@@ -12,48 +12,115 @@ import (
 	"cordwood/cmd/cordwood/internal/mirror"
 )
 
+// mirrorVerifyFlags are the flags of mirror verify. parse completes the last two fields.
+type mirrorVerifyFlags struct {
+	source   sourceFlags
+	rate     string
+	parallel int
+	all      bool
+	ignore   []string
+
+	meter   logcopy.Meter
+	ignored []logcopy.Selection
+}
+
+func (f *mirrorVerifyFlags) parse(topics []string) (err error) {
+	switch {
+	case f.parallel < 1 || f.parallel > maxParallel:
+		return usage(fmt.Sprintf("--parallel must be from 1 to %d", maxParallel))
+	case f.all && len(topics) > 0:
+		return usage("--all takes no topics")
+	case !f.all && len(f.ignore) > 0:
+		return usage("--ignore needs --all")
+	}
+	for _, pattern := range f.ignore {
+		s, err := logcopy.NewSelection(pattern)
+		if err != nil || pattern == "" {
+			return usage(fmt.Sprintf("--ignore %q is not a regular expression for KIND/NAME, such as 'quota/.*'", pattern))
+		}
+		f.ignored = append(f.ignored, s)
+	}
+	f.meter.Rate, err = byteRate(f.rate)
+	return err
+}
+
 func newMirrorVerify(a *app) *cobra.Command {
-	var source sourceFlags
-	var rate string
-	var parallel int
-	cmd := a.shaped(&cobra.Command{Use: "verify NAME [TOPIC...]", Short: "Compare a mirror's records with those of its source",
+	var f mirrorVerifyFlags
+	cmd := a.shaped(&cobra.Command{Use: "verify NAME [TOPIC...]", Short: "Compare a mirror with its source",
 		Long: "Read both clusters and compare the offsets that both hold: batches byte for byte, or the latest committed record of each key " +
-			"if a topic is compacted. A promoted topic is compared up to its promotion. Exits with 20 if anything differs, and with 8 if " +
-			"a partition is stopped or cannot be read.",
-		Example: "  cordwood mirror verify old\n  cordwood mirror verify old orders --rate 50MiB",
+			"if a topic is compacted. The source of a promoted topic must have no later records. --all also accounts for groups, configs, " +
+			"ACLs, users and quotas. Exits with 20 if anything differs, and with 8 if something is stopped, hidden or cannot be read.",
+		Example: "  cordwood mirror verify old --all\n  cordwood mirror verify old orders --rate 50MiB",
 		Args:    takes(1, -1, "a mirror, and optionally topics"),
-		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if parallel < 1 || parallel > maxParallel {
-				return usage(fmt.Sprintf("--parallel must be from 1 to %d", maxParallel))
-			}
-			meter := new(logcopy.Meter)
-			if meter.Rate, err = byteRate(rate); err != nil {
+		RunE: func(cmd *cobra.Command, args []string) error {
+			if err := f.parse(args[1:]); err != nil {
 				return err
 			}
 			return a.showOnce(cmd.Context(), func(ctx context.Context) (view, error) {
-				defer a.reportProgress(ctx, meter)()
-				return a.withLink(ctx, &source, args[0], func(l *mirror.Link) (view, error) {
-					topics, err := l.Verify(ctx, args[1:], parallel, meter)
-					if err != nil {
-						return nil, err
-					}
-					v := newMirrorVerifiedView(args[0], topics)
-					return v, v.failure()
-				})
+				defer a.reportProgress(ctx, &f.meter)()
+				return a.withLink(ctx, &f.source, args[0], func(l *mirror.Link) (view, error) { return f.verify(ctx, l, args[1:]) })
 			})
 		}}, &mirrorVerifiedView{})
-	cmd.Flags().StringVar(&rate, "rate", "", "Limit in bytes per second, read from both clusters together, such as 50MiB")
-	cmd.Flags().IntVar(&parallel, "parallel", 4, "Partitions at a time")
-	return source.register(cmd)
+	flags := cmd.Flags()
+	flags.StringVar(&f.rate, "rate", "", "Limit in bytes per second, read from both clusters together, such as 50MiB")
+	flags.IntVar(&f.parallel, "parallel", 4, "Partitions at a time")
+	flags.BoolVar(&f.all, "all", false, "Also account for every other topic, group, config, ACL, user and quota of the source")
+	flags.StringArrayVar(&f.ignore, "ignore", nil, "Regular expression for the KIND/NAME of items that --all accepts as left out; repeatable")
+	return f.source.register(cmd)
+}
+
+func (f *mirrorVerifyFlags) verify(ctx context.Context, l *mirror.Link, names []string) (view, error) {
+	topics, err := l.Verify(ctx, names, f.parallel, &f.meter)
+	if err != nil {
+		return nil, err
+	}
+	v := newMirrorVerifiedView(l.Name, topics)
+	if f.all {
+		f.meter.Begin("comparing groups, configs and access", 0)
+		items, err := l.Inventory(ctx, topics, f.ignored)
+		if err != nil {
+			return nil, err
+		}
+		v.addItems(items)
+	}
+	return v, v.failure()
 }
 
 type mirrorVerifiedView struct {
 	APIVersion string `json:"apiVersion"`
 	Mirror     string `json:"mirror"`
-	// Differences counts the topics and partitions that differ, and Incomplete the other partitions that are stopped or have failed.
+	// Differences counts the topics, partitions and items that differ, and Incomplete the others that are stopped, hidden or have failed.
 	Differences int                       `json:"differences"`
 	Incomplete  int                       `json:"incomplete"`
 	Topics      []*mirror.TopicComparison `json:"topics"`
+	Items       []mirror.Item             `json:"items,omitempty"` // with --all
+}
+
+func (v *mirrorVerifiedView) addItems(items []mirror.Item) {
+	v.Items = items
+	for _, item := range items {
+		if item.Verdict == mirror.VerdictDifferent {
+			v.Differences++
+		} else if item.Unexplained() {
+			v.Incomplete++
+		}
+	}
+}
+
+// itemTable counts the equal items, and lists them only if wide is set.
+func (v *mirrorVerifiedView) itemTable(w io.Writer, wide bool) {
+	_, _ = fmt.Fprintln(w, "\nKIND\tVERDICT\tNAME\tDETAIL")
+	equal := map[string]int{}
+	for _, item := range v.Items {
+		if item.Verdict == mirror.VerdictEqual && !wide {
+			equal[item.Kind]++
+			continue
+		}
+		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\n", item.Kind, item.Verdict, dash(item.Name), item.Detail)
+	}
+	for _, kind := range sortedKeys(equal) {
+		_, _ = fmt.Fprintf(w, "%s\t%s\t-\t%s\n", kind, mirror.VerdictEqual, count(equal[kind], "item"))
+	}
 }
 
 func newMirrorVerifiedView(name string, topics []*mirror.TopicComparison) *mirrorVerifiedView {
@@ -61,6 +128,9 @@ func newMirrorVerifiedView(name string, topics []*mirror.TopicComparison) *mirro
 	for _, t := range topics {
 		if t.Difference != "" {
 			v.Differences++
+		}
+		if t.Unknown != "" {
+			v.Incomplete++
 		}
 		for _, p := range t.Partitions {
 			if p.Verdict == mirror.VerdictDifferent {
@@ -83,12 +153,15 @@ func (v *mirrorVerifiedView) failure() error {
 	return nil
 }
 
-func (v *mirrorVerifiedView) table(w io.Writer, _ bool) {
+func (v *mirrorVerifiedView) table(w io.Writer, wide bool) {
 	_, _ = fmt.Fprintln(w, "TOPIC\tPARTITION\tVERDICT\tBY\tOFFSETS\tLAG\tDETAIL")
 	var equal, leftOut int64
 	for _, t := range v.Topics {
 		if t.Difference != "" {
 			_, _ = fmt.Fprintf(w, "%s\t-\t%s\t-\t-\t-\t%s\n", t.Name, mirror.VerdictDifferent, t.Difference)
+		}
+		if t.Unknown != "" {
+			_, _ = fmt.Fprintf(w, "%s\t-\t%s\t-\t-\t-\t%s\n", t.Name, mirror.VerdictFailed, t.Unknown)
 		}
 		by := "batch"
 		if t.ByKey {
@@ -107,9 +180,12 @@ func (v *mirrorVerifiedView) table(w io.Writer, _ bool) {
 			_, _ = fmt.Fprintf(w, "%s\t%d\t%s\t%s\t%s\t%d\t%s\n", t.Name, p.Partition, p.Verdict, by, offsets, p.Lag, comparisonDetail(t, &p))
 		}
 	}
+	if len(v.Items) > 0 {
+		v.itemTable(w, wide)
+	}
 	_, _ = fmt.Fprintf(w, "%s; %s equal, %d not compared", count(v.Differences, "difference"), count(int(equal), "offset"), leftOut)
 	if v.Incomplete > 0 {
-		_, _ = fmt.Fprintf(w, "; %s stopped or failed", count(v.Incomplete, "partition"))
+		_, _ = fmt.Fprintf(w, "; %d stopped or failed", v.Incomplete)
 	}
 	_, _ = fmt.Fprintln(w)
 }
@@ -122,7 +198,7 @@ func comparisonDetail(t *mirror.TopicComparison, p *mirror.PartitionComparison) 
 	if p.Stop != "" {
 		notes = append(notes, fmt.Sprintf("stopped as %s", p.Stop))
 	}
-	if t.Promoted && p.Lag > 0 {
+	if t.Promoted && p.Lag > 0 && p.Detail == "" {
 		notes = append(notes, "promoted: the lag will not be copied")
 	}
 	if p.Below > 0 {

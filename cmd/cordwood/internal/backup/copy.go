@@ -8,22 +8,17 @@ import (
 	"maps"
 	"runtime"
 	"slices"
-	"strconv"
 	"sync"
 	"time"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
 	"cordwood/fsm/metadata"
 	"cordwood/logstore/record"
-	"cordwood/transport/client"
 )
 
 // ballastBytes raises the garbage collector's heap target during a copy. The client allocates each fetch response, and with small
 // partitions the heap is otherwise so small that it is collected after every few responses, which costs a tenth of the CPU time.
 const ballastBytes = 16 << 20
-
-// errStale means that a compacted partition was read too slowly to be consistent.
-var errStale = errors.New("the copy is stale")
 
 // creation is one run of Create.
 type creation struct {
@@ -33,6 +28,7 @@ type creation struct {
 	m      *manifest
 	topics []logcopy.Topic // indexed like m.Topics
 
+	versions     logcopy.Versions
 	starts, ends logcopy.Offsets
 
 	base    map[string]*topic // of the previous backup, by name
@@ -125,6 +121,8 @@ type partitionCopy struct {
 	open    *offsetRange   // being filled
 	batches [][]byte       // of open; they stay in the memory of their fetch responses
 	memory  int            // of those responses
+
+	compaction compactionCheck
 }
 
 func (p *partitionCopy) name() logcopy.Partition { return p.topics[p.topicIndex].Partition(p.number) }
@@ -158,25 +156,40 @@ func (p *partitionCopy) run(ctx context.Context) error {
 	} else if err != nil {
 		return err
 	}
-	var firstRead time.Time
+	for copies := 1; ; copies++ {
+		if err := p.copyToTarget(ctx, cursor); err != nil || !p.needsComparison() {
+			return err
+		}
+		if unchanged, err := p.sourceUnchanged(ctx); err != nil || unchanged {
+			return err
+		}
+		if copies == maxCompactedCopies {
+			return fmt.Errorf("%w: the source compacted it during each of %d copies, so deleted keys could return: "+
+				"raise the rate limit, or its min.cleanable.dirty.ratio", errStale, copies)
+		}
+		p.warn("%s is copied again: the source compacted it during the backup", p.name())
+		cursor = p.restart(p.Start)
+	}
+}
+
+func (p *partitionCopy) copyToTarget(ctx context.Context, cursor *logcopy.Cursor) error {
 	for cursor.Offset < p.target {
 		began := time.Now()
 		chunk, err := cursor.Next(ctx)
 		var deleted *logcopy.DeletedError
 		if errors.As(err, &deleted) {
 			p.omit("%s: offsets %d to %d, because retention overtook the backup", p.name(), p.Start, deleted.LogStart-1)
-			cursor, firstRead = p.restart(deleted.LogStart), time.Time{}
+			cursor = p.restart(deleted.LogStart)
 			continue
 		}
 		if err != nil {
 			return err
 		}
 		progress := min(chunk.End, p.target) - chunk.From
-		if firstRead.IsZero() {
-			firstRead = began
-		}
-		if err := p.followCompaction(ctx, chunk, firstRead); err != nil {
-			return err
+		if p.compacted() {
+			if err := p.followCompaction(ctx, chunk, began); err != nil {
+				return err
+			}
 		}
 		p.add(chunk)
 		if err := p.Meter.Add(ctx, progress, len(chunk.Batches)); err != nil {
@@ -191,29 +204,9 @@ func (p *partitionCopy) run(ctx context.Context) error {
 // restart drops what has been copied, so that the partition begins at start and has no hole.
 func (p *partitionCopy) restart(start int64) *logcopy.Cursor {
 	p.Start, p.Ranges, p.added = start, nil, nil
+	p.compaction = compactionCheck{}
 	p.begin(start)
 	return p.source.Cursor(p.name(), logcopy.Position{Offset: start, Epoch: record.NoEpoch})
-}
-
-// followCompaction handles a chunk that lacks records. Compaction may have removed them for newer values beyond the target, so the copy
-// continues to the current high watermark. It may also have removed a tombstone or marker whose older records are already copied, but
-// only if the copy has taken longer than delete.retention.ms.
-func (p *partitionCopy) followCompaction(ctx context.Context, chunk logcopy.Chunk, firstRead time.Time) error {
-	t := &p.m.Topics[p.topicIndex]
-	if !chunk.Sparse || !t.hasPolicy("compact") {
-		return nil
-	}
-	limit, err := strconv.ParseInt(t.Configs[metadata.SettingDeleteRetentionMS], 10, 64)
-	if err != nil {
-		return fmt.Errorf("the source reports no valid %s: %w", metadata.SettingDeleteRetentionMS, err)
-	}
-	if took := time.Since(firstRead); chunk.From > p.Start && took.Milliseconds() > limit {
-		return fmt.Errorf("%w: it has taken %s, and %s is %d, so deleted keys could return: raise that config or the rate limit",
-			errStale, took.Round(time.Millisecond), metadata.SettingDeleteRetentionMS, limit)
-	}
-	ends, err := p.source.AllOffsets(ctx, t.Name, []int32{int32(p.number)}, client.End)
-	p.target = max(p.target, ends[int32(p.number)])
-	return err
 }
 
 // begin opens an empty range.

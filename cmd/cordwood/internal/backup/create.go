@@ -81,8 +81,7 @@ func (j *Job) plan(ctx context.Context, source *logcopy.Conn, opt CreateOptions)
 			c.starts, err = source.LogStarts(ctx, c.topics)
 		}
 		if err == nil {
-			j.Meter.Begin("waiting for open transactions", 0)
-			c.ends, err = source.StableEnds(ctx, c.topics, opt.TxnWait)
+			c.ends, err = source.StableEnds(ctx, c.topics, opt.TxnWait, func(txn string) { j.Meter.Begin("waiting for "+txn, 0) })
 		}
 		if !errors.Is(err, kerr.UnknownTopicOrPartition) || attempt == maxPlans {
 			return c, err
@@ -92,6 +91,9 @@ func (j *Job) plan(ctx context.Context, source *logcopy.Conn, opt CreateOptions)
 
 // describe reads everything but the records. Group offsets come before the end offsets, so that no group is ahead of the backup.
 func (c *creation) describe(ctx context.Context) (err error) {
+	if c.versions, err = c.source.Versions(ctx); err != nil {
+		return err
+	}
 	offsets, err := c.source.GroupOffsets(ctx, c.opt.Topics.Matches, c.opt.TxnWait)
 	if err != nil {
 		return err
@@ -135,7 +137,9 @@ func (c *creation) describeAccess(ctx context.Context) (err error) {
 		return fmt.Errorf("read the ACLs (--skip-access leaves them out): %w", err)
 	}
 	quotas, err := c.source.Quotas(ctx)
-	if err != nil {
+	if errors.Is(err, logcopy.ErrNoQuotaAPI) {
+		c.warn("the backup has no quotas: %v", err)
+	} else if err != nil {
 		return fmt.Errorf("read the quotas (--skip-access leaves them out): %w", err)
 	}
 	for _, q := range quotas {

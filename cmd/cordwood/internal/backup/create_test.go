@@ -157,13 +157,14 @@ func TestBackupWaitsForOpenTransactions(t *testing.T) {
 	defer p.Close()
 	require.NoError(t, p.BeginTransaction())
 	require.NoError(t, p.ProduceSync(t.Context(), &kgo.Record{Topic: "t", Value: []byte("a")}).FirstErr())
+	const txn = `the transaction that began at offset 0 of t/0 (transactional id "x")`
 	_, err = w.Create(t.Context(), w.conn, CreateOptions{TxnWait: time.Millisecond})
-	require.ErrorContains(t, err, "t/0: the transaction that began at offset 0 is still open")
+	require.ErrorContains(t, err, txn+" is still open")
 
 	var committer sync.WaitGroup
 	defer committer.Wait()
 	committer.Go(func() {
-		for w.Meter.Progress().Phase != "waiting for open transactions" && client.Pause(t.Context(), time.Millisecond) {
+		for w.Meter.Progress().Phase != "waiting for "+txn && client.Pause(t.Context(), time.Millisecond) {
 		}
 		assert.NoError(t, p.EndTransaction(t.Context(), kgo.TryCommit))
 	})

@@ -7,13 +7,16 @@ package backup
 
 import (
 	"bytes"
+	"cmp"
 	"context"
 	"crypto/rand"
 	"crypto/sha256"
 	"encoding/json"
 	"errors"
 	"fmt"
+	"io/fs"
 	"iter"
+	"path"
 	"regexp"
 	"strings"
 	"time"
@@ -235,11 +238,24 @@ func (p *partition) check(objects map[string]object) error {
 	return nil
 }
 
+// manifestReads is how often a manifest is requested that the store lists, but reports as missing.
+const manifestReads = 3
+
+// loadManifest returns fs.ErrNotExist only if a listing confirms it. Callers take that for a prune, and may turn to an older backup.
 func loadManifest(ctx context.Context, s store.Store, full, id string) (*manifest, error) {
 	key := manifestKey(full, id)
-	data, err := s.Get(ctx, key, maxManifestBytes)
-	if err != nil {
-		return nil, err
+	for range manifestReads {
+		data, err := s.Get(ctx, key, maxManifestBytes)
+		if err == nil {
+			return decodeManifest(data, key)
+		}
+		if !errors.Is(err, fs.ErrNotExist) {
+			return nil, err
+		}
+		listed, listErr := takeInventory(ctx, s, path.Dir(key))
+		if _, exists := listed[key]; listErr != nil || !exists {
+			return nil, cmp.Or(listErr, err)
+		}
 	}
-	return decodeManifest(data, key)
+	return nil, fmt.Errorf("%w: it lists manifest %s, but reports it as missing", store.ErrUnavailable, key)
 }

@@ -28,11 +28,14 @@ type RestoreOptions struct {
 	AllowExpired bool              // restore records that retention will delete
 	ACLs         logcopy.ACLScope
 	Quotas       bool
+	SkipGroups   *logcopy.Selection // whose offsets are not restored; nil: none
+	DryRun       bool
 }
 
 // Restored is the result of Restore.
 type Restored struct {
 	ID       string          `json:"id"`
+	DryRun   bool            `json:"dryRun"`
 	Topics   []RestoredTopic `json:"topics"`
 	Groups   int             `json:"groups"`
 	ACLs     int             `json:"acls"`
@@ -77,6 +80,15 @@ func (j *Job) Restore(ctx context.Context, target *logcopy.Conn, opt RestoreOpti
 	acls, err := r.planAccess(ctx)
 	if err != nil {
 		return nil, err
+	}
+	groups := r.planGroups(ctx)
+	if opt.DryRun {
+		r.result.DryRun, r.result.Groups, r.result.ACLs = true, groups, len(acls)
+		if opt.Quotas {
+			r.result.Quotas = len(r.m.Quotas)
+		}
+		slices.Sort(r.result.Warnings)
+		return &r.result, nil
 	}
 	j.Meter.Begin("creating topics", 0)
 	var claimed map[string]metadata.ImportRef
@@ -142,6 +154,31 @@ func (r *restoration) restoreClaimed(ctx context.Context, claimed map[string]met
 		return fmt.Errorf("everything is restored, but the topics may still be read-only (if not, a rerun finds that they exist): %w", err)
 	}
 	return nil
+}
+
+// planGroups leaves out the groups to skip, and counts the others. It warns of existing ones that get offsets in a renamed topic: no member
+// will ever advance those, so they count as lag.
+func (r *restoration) planGroups(ctx context.Context) int {
+	if skip := r.opt.SkipGroups; skip != nil {
+		r.m.Offsets = slices.DeleteFunc(r.m.Offsets, func(o groupOffset) bool { return skip.Matches(o.Group) })
+	}
+	inRenamed := map[string]bool{}
+	for _, o := range r.m.Offsets {
+		inRenamed[o.Group] = inRenamed[o.Group] || r.newName(o.Topic) != o.Topic
+	}
+	if len(r.opt.Rename) == 0 {
+		return len(inRenamed)
+	}
+	existing, err := r.target.GroupNames(ctx)
+	if err != nil {
+		r.warn("the groups that already exist are unknown: %v", err)
+	}
+	for _, group := range existing {
+		if inRenamed[group] {
+			r.warn("group %s already exists, and gains offsets in renamed topics; --skip-groups prevents that", group)
+		}
+	}
+	return len(inRenamed)
 }
 
 // commitOffsets restores the group offsets. One beyond the end of the backup would skip the records that are produced next.

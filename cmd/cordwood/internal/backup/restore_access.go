@@ -18,7 +18,7 @@ func (r *restoration) planAccess(ctx context.Context) ([]access.Rule, error) {
 	for _, q := range r.m.Quotas {
 		change := access.QuotaChange{Entity: q.Entity, Set: q.Limits}
 		if !r.opt.Quotas {
-			r.warn("the quotas of %v are not restored without --quotas", q.Entity)
+			r.warn("the quotas of %s are not restored without --quotas", logcopy.EntityName(q.Entity))
 		} else if err := change.Check(); err != nil {
 			return nil, fmt.Errorf("%w: %w", ErrRefused, err)
 		}

@@ -140,7 +140,11 @@ func (r *restoration) configure(ctx context.Context, t *topic, n *logcopy.NewImp
 
 // configsOf returns the configs that give a topic its effective values in a cluster with other defaults.
 func (r *restoration) configsOf(t *topic, defaults map[string]string) map[string]string {
-	configs, ignored := logcopy.Configs{Values: t.Configs, Overrides: t.Overrides}.Portable(defaults)
+	source := logcopy.Configs{Values: t.Configs, Overrides: t.Overrides}
+	configs, ignored := source.Portable(defaults)
+	if adjustment := source.Adjustment(); adjustment != "" {
+		r.warn("%s: %s", t.Name, adjustment)
+	}
 	for _, name := range ignored {
 		r.warn("%s: %s=%s is not restored, because it has no effect in Cordwood", t.Name, name, t.Configs[name])
 	}

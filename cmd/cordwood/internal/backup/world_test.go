@@ -32,8 +32,8 @@ type world struct {
 	disk    store.Store // without faults
 }
 
-func newWorld(t *testing.T) *world {
-	cluster, err := kfake.NewCluster(kfake.NumBrokers(2), kfake.ListenFn(kfaketest.Listen))
+func newWorld(t *testing.T, opts ...kfake.Opt) *world {
+	cluster, err := kfake.NewCluster(append(opts, kfake.NumBrokers(2), kfake.ListenFn(kfaketest.Listen))...)
 	require.NoError(t, err)
 	t.Cleanup(cluster.Close)
 	require.NoError(t, cluster.CreateTopic("t", 2, nil))

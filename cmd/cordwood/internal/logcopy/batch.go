@@ -119,7 +119,8 @@ func (b *leaderItems[T]) result(topic string, id record.TopicID, number int32, e
 	return x, found
 }
 
-// atLeaders calls request for each leader's items, concurrently. Its error becomes that of all its items.
+// atLeaders calls request for each leader's items, concurrently. Its error becomes that of all its items. As in atLeader, only
+// its connection limits the time.
 func atLeaders[T batchItem](ctx context.Context, c *Conn, items []T, request func(context.Context, *leaderItems[T]) error) {
 	batches := map[int32]*leaderItems[T]{}
 	for _, x := range items {
@@ -136,8 +137,6 @@ func atLeaders[T batchItem](ctx context.Context, c *Conn, items []T, request fun
 		}
 		batches[node].add(x)
 	}
-	ctx, cancel := context.WithTimeout(ctx, min(c.timeout, attemptTimeout))
-	defer cancel()
 	var requests sync.WaitGroup
 	for _, b := range batches {
 		requests.Go(func() {

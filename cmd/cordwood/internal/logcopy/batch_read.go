@@ -13,7 +13,7 @@ import (
 	"cordwood/transport/client"
 )
 
-// ErrUnreadable means that a batch is corrupt, or in a message format that cannot be copied.
+// ErrUnreadable means that a batch is corrupt.
 var ErrUnreadable = errors.New("unreadable batch")
 
 // Bound selects an offset of a partition.
@@ -137,7 +137,7 @@ func (c *Conn) Fetch(ctx context.Context, items []*Fetched, maxBytes int32, maxW
 			}
 			req.Topics = append(req.Topics, t)
 		}
-		resp, err := req.RequestWith(ctx, b.to)
+		resp, err := sendFetch(ctx, b.to, req)
 		if err != nil {
 			return err
 		}

@@ -29,12 +29,12 @@ func TestAdvance(t *testing.T) {
 		records [][]byte
 		want    Chunk
 	}{
-		"partial last batch":        {Position{10, 3}, [][]byte{batch(10, 2), batch(12, 1)[:65]}, Chunk{10, 12, batch(10, 2), false}},
-		"log starts inside a batch": {Position{11, -1}, [][]byte{batch(10, 3)}, Chunk{11, 13, batch(10, 3), false}},
-		"gap":                       {Position{5, 3}, [][]byte{batch(10, 1)}, Chunk{5, 11, batch(10, 1), true}},
-		"compacted tail":            {Position{10, 3}, [][]byte{tail}, Chunk{10, 15, tail, true}},
+		"partial last batch":        {Position{10, 3}, [][]byte{batch(10, 2), batch(12, 1)[:65]}, Chunk{10, 12, batch(10, 2), false, false}},
+		"log starts inside a batch": {Position{11, -1}, [][]byte{batch(10, 3)}, Chunk{11, 13, batch(10, 3), false, false}},
+		"gap":                       {Position{5, 3}, [][]byte{batch(10, 1)}, Chunk{5, 11, batch(10, 1), true, false}},
+		"compacted tail":            {Position{10, 3}, [][]byte{tail}, Chunk{10, 15, tail, true, false}},
 		"empty batch and epoch marker": {Position{10, 3}, [][]byte{record.NewFiller(8, 11, 3), batch(12, 1), at(13, record.NewEpochMarker(1))},
-			Chunk{10, 14, batch(12, 1), true}},
+			Chunk{10, 14, batch(12, 1), true, false}},
 	} {
 		chunk, err := c.from.advance(slices.Concat(c.records...))
 		require.NoError(t, err, name)
@@ -44,11 +44,11 @@ func TestAdvance(t *testing.T) {
 }
 
 func TestAdvanceStopsAtWhatItCannotCopy(t *testing.T) {
-	corrupt, old := batch(11, 1), batch(11, 1)[:30]
+	corrupt, old := batch(11, 1), batch(11, 1)
 	corrupt[len(corrupt)-1] ^= 1
 	old[magicOffset] = 1
 	for want, second := range map[string][]byte{
-		"offset 11: batch is corrupt": corrupt, "offset 11 is in message format v1": old, ErrDiverged.Error(): batch(10, 2),
+		"offset 11: batch is corrupt": corrupt, "offset 11, in format v1": old, ErrDiverged.Error(): batch(10, 2),
 	} {
 		p := Position{10, 3}
 		_, err := p.advance(slices.Concat(batch(10, 1), second))

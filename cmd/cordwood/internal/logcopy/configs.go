@@ -1,9 +1,13 @@
 package logcopy
 
 import (
+	"cmp"
 	"context"
+	"fmt"
 	"maps"
+	"math"
 	"slices"
+	"strconv"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -15,6 +19,38 @@ import (
 type Configs struct {
 	Values    map[string]string // effective; sensitive ones are left out
 	Overrides []string          // names of those that are set on the topic, sorted
+}
+
+// Compacted reports whether the cleanup policy includes compaction.
+func (c Configs) Compacted() bool {
+	return slices.Contains(metadata.SplitList(c.Values[metadata.SettingCleanupPolicy]), "compact")
+}
+
+// BrokerValues returns the effective configs of one broker, which stands for the cluster. A withheld value is empty.
+func (c *Conn) BrokerValues(ctx context.Context) (map[string]string, error) {
+	values := map[string]string{}
+	return values, c.Retry(ctx, func(ctx context.Context) error {
+		cluster, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, c)
+		if err != nil {
+			return err
+		}
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		req.Resources = []kmsg.DescribeConfigsRequestResource{
+			{ResourceType: kmsg.ConfigResourceTypeBroker, ResourceName: strconv.Itoa(int(cluster.ControllerID))},
+		}
+		resp, err := req.RequestWith(ctx, c)
+		if err != nil {
+			return err
+		}
+		broker, err := only(resp.Resources)
+		if err != nil {
+			return err
+		}
+		for _, x := range broker.Configs {
+			values[x.Name] = *cmp.Or(x.Value, new(""))
+		}
+		return client.Refused("broker configs", broker.ErrorCode, broker.ErrorMessage)
+	})
 }
 
 // Configs returns the configs of topics, by name.
@@ -57,6 +93,7 @@ func configsOf(r *kmsg.DescribeConfigsResponseResource) Configs {
 // Portable returns the configs that give a topic these effective values in a Cordwood cluster with other defaults. ignored names those
 // that were set on the topic, but have no effect there.
 func (c Configs) Portable(defaults map[string]string) (configs map[string]string, ignored []string) {
+	c = c.translated()
 	configs = map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(c.Values)) {
 		setting, known := metadata.LookupSetting(name)
@@ -76,4 +113,37 @@ func (c Configs) Portable(defaults map[string]string) (configs map[string]string
 		}
 	}
 	return configs, ignored
+}
+
+const (
+	// timestampDifference was split into a limit for each direction in Kafka 3.6, and removed in 4.0.
+	timestampDifference = "message.timestamp.difference.max.ms"
+	// minSegmentBytes is the minimum since Kafka 4.0.
+	minSegmentBytes = 1 << 20
+)
+
+// translated returns the configs of an older Kafka under today's names and limits.
+func (c Configs) translated() Configs {
+	values := maps.Clone(c.Values)
+	if limit, ok := values[timestampDifference]; ok {
+		delete(values, timestampDifference)
+		for _, name := range []string{metadata.SettingTimestampBeforeMaxMS, metadata.SettingTimestampAfterMaxMS} {
+			if values[name] == "" || values[name] == strconv.FormatInt(math.MaxInt64, 10) {
+				values[name] = limit
+			}
+		}
+	}
+	if c.Adjustment() != "" {
+		values[metadata.SettingSegmentBytes] = strconv.Itoa(minSegmentBytes)
+	}
+	return Configs{Values: values, Overrides: c.Overrides}
+}
+
+// Adjustment describes a value that Portable changes, because Cordwood would reject it. It is empty if there is none.
+func (c Configs) Adjustment() string {
+	size, err := strconv.Atoi(c.Values[metadata.SettingSegmentBytes])
+	if err != nil || size >= minSegmentBytes {
+		return ""
+	}
+	return fmt.Sprintf("%s=%d is raised to the minimum of %d", metadata.SettingSegmentBytes, size, minSegmentBytes)
 }

@@ -92,10 +92,11 @@ func (c *Conn) Retry(ctx context.Context, request func(context.Context) error) e
 	return retry(ctx, c.timeout, request)
 }
 
-// atLeader retries a request at the leader of p.
+// atLeader retries a request at the leader of p. The request may move megabytes over a slow link, so it has no time limit of its own: it
+// fails when its connection makes no progress.
 func (c *Conn) atLeader(ctx context.Context, p Partition, request func(context.Context, kmsg.Requestor, leader) error) error {
-	return retry(ctx, c.timeout, func(ctx context.Context) error {
-		l, err := c.leaderOf(ctx, p)
+	return retry(ctx, c.timeout, func(attempt context.Context) error {
+		l, err := c.leaderOf(attempt, p)
 		if err == nil {
 			err = request(ctx, c.Broker(int(l.node)), l)
 		}

@@ -14,10 +14,7 @@ import (
 	"cordwood/transport/client"
 )
 
-const (
-	fetchBytes  = 2 << 20
-	magicOffset = 16 // the same in every message format
-)
+const fetchBytes = 2 << 20
 
 // ErrDiverged means that the source no longer has the records that a cursor has read.
 var ErrDiverged = errors.New("the source's log was truncated below what has been copied")
@@ -36,6 +33,8 @@ type Chunk struct {
 	// batch may begin below From if the log starts there.
 	Batches []byte
 	Sparse  bool // some offsets have no record
+	// Converted is set if some of the batches were messages of format v0 or v1.
+	Converted bool
 }
 
 // All yields each batch with its header.
@@ -99,9 +98,20 @@ func (c *Cursor) Next(ctx context.Context) (Chunk, error) {
 	}
 }
 
+// atCurrentLeader is atLeader, but waits out metadata that names a deposed leader, which would deny the cursor's epoch. If the epoch stays
+// lower, the source has returned to an earlier state, and the error is ErrDiverged.
+func (c *Cursor) atCurrentLeader(ctx context.Context, request func(context.Context, kmsg.Requestor, leader) error) error {
+	return c.conn.atLeader(ctx, c.partition, func(ctx context.Context, to kmsg.Requestor, l leader) error {
+		if seen := max(c.Epoch, c.checkedIn); l.epoch != record.NoEpoch && l.epoch < seen {
+			return fmt.Errorf("%w: its leader epoch is %d, and was %d", ErrDiverged, l.epoch, seen)
+		}
+		return request(ctx, to, l)
+	})
+}
+
 // fetch returns the bytes at the position, and the leader epoch in which they were read.
 func (c *Cursor) fetch(ctx context.Context) (records []byte, epoch int32, err error) {
-	err = c.conn.atLeader(ctx, c.partition, func(ctx context.Context, to kmsg.Requestor, l leader) error {
+	err = c.atCurrentLeader(ctx, func(ctx context.Context, to kmsg.Requestor, l leader) error {
 		p, err := fetchPartition(ctx, to, c.conn.newFetch(c.partition, c.Offset, l))
 		if err == nil {
 			records, epoch = p.RecordBatches, l.epoch
@@ -129,7 +139,7 @@ func (c *Cursor) Check(ctx context.Context) error {
 	}
 	var end *kmsg.OffsetForLeaderEpochResponseTopicPartition
 	var epoch int32
-	err := c.conn.atLeader(ctx, c.partition, func(ctx context.Context, to kmsg.Requestor, l leader) error {
+	err := c.atCurrentLeader(ctx, func(ctx context.Context, to kmsg.Requestor, l leader) error {
 		req := kmsg.NewPtrOffsetForLeaderEpochRequest()
 		req.ReplicaID, epoch = -1, l.epoch
 		req.Topics = []kmsg.OffsetForLeaderEpochRequestTopic{{Topic: c.partition.Topic,
@@ -160,12 +170,15 @@ func (c *Cursor) Check(ctx context.Context) error {
 }
 
 // advance moves past the complete batches of a fetch response, and returns them. It reuses the response's memory.
-func (p *Position) advance(records []byte) (Chunk, error) {
-	next, chunk := *p, Chunk{From: p.Offset, End: p.Offset, Batches: records[:0]}
-	for len(records) > magicOffset {
-		if magic := records[magicOffset]; magic < record.CurrentMagic {
-			return Chunk{}, fmt.Errorf("offset %d is in message format v%d, and only v2 can be copied", next.Offset, magic)
+func (p *Position) advance(records []byte) (_ Chunk, err error) {
+	legacy := hasLegacy(records)
+	if legacy {
+		if records, err = convertLegacy(records); err != nil {
+			return Chunk{}, err
 		}
+	}
+	next, chunk := *p, Chunk{From: p.Offset, End: p.Offset, Batches: records[:0], Converted: legacy}
+	for len(records) > magicOffset {
 		h, err := record.NextBatch(records)
 		if errors.Is(err, record.ErrShortBatch) { // a response may end inside a batch
 			break

@@ -30,7 +30,7 @@ type offsetSet map[GroupOffset]GroupOffset
 
 // GroupOffsets returns the offsets of all groups in the selected topics, sorted. It waits for transactions that are committing offsets.
 func (c *Conn) GroupOffsets(ctx context.Context, selects func(topic string) bool, wait time.Duration) ([]GroupOffset, error) {
-	groups, err := c.listGroups(ctx)
+	groups, err := c.GroupNames(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list groups: %w", err)
 	}
@@ -50,7 +50,7 @@ func (c *Conn) GroupOffsets(ctx context.Context, selects func(topic string) bool
 // CurrentGroupOffsets is GroupOffsets without waiting: it returns what was committed before any transaction in progress. If some groups
 // fail, it returns the offsets of the others with the error.
 func (c *Conn) CurrentGroupOffsets(ctx context.Context, selects func(topic string) bool) ([]GroupOffset, error) {
-	groups, err := c.listGroups(ctx)
+	groups, err := c.GroupNames(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list groups: %w", err)
 	}
@@ -107,9 +107,9 @@ func ByGroupAndTopic(offsets []GroupOffset) (runs [][]GroupOffset) {
 	return runs
 }
 
-// listGroups lists the groups of all coordinators. ListGroups silently omits those of a coordinator that is down or moving, so the
+// GroupNames lists the groups of all coordinators. ListGroups silently omits those of a coordinator that is down or moving, so the
 // offsets topic must keep its leaders during the request.
-func (c *Conn) listGroups(ctx context.Context) (names []string, err error) {
+func (c *Conn) GroupNames(ctx context.Context) (names []string, err error) {
 	err = retry(ctx, c.timeout, func(ctx context.Context) error {
 		before, err := c.coordinators(ctx)
 		if err != nil {

@@ -59,7 +59,7 @@ func (c *Conn) newFetch(p Partition, offset int64, l leader) *kmsg.FetchRequest 
 
 // fetchPartition sends a request for one partition.
 func fetchPartition(ctx context.Context, to kmsg.Requestor, req *kmsg.FetchRequest) (*kmsg.FetchResponseTopicPartition, error) {
-	resp, err := req.RequestWith(ctx, to)
+	resp, err := sendFetch(ctx, to, req)
 	if err == nil {
 		err = kerr.ErrorForCode(resp.ErrorCode)
 	}

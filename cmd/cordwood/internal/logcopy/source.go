@@ -34,6 +34,11 @@ type Topic struct {
 // Partition returns one of the topic's partitions.
 func (t *Topic) Partition(n int) Partition { return Partition{t.Name, t.ID, int32(n)} }
 
+// BrokerTopic reports whether a topic belongs to the broker itself.
+func BrokerTopic(name string) bool {
+	return metadata.InternalTopic(name) || name == "__remote_log_metadata"
+}
+
 // Topics returns the cluster id and the selected topics, by name. The broker's own topics are never selected.
 func (c *Conn) Topics(ctx context.Context, selects func(name string) bool) (clusterID string, topics []Topic, err error) {
 	err = retry(ctx, c.timeout, func(ctx context.Context) error {
@@ -45,7 +50,7 @@ func (c *Conn) Topics(ctx context.Context, selects func(name string) bool) (clus
 			clusterID = *resp.ClusterID
 		}
 		for _, t := range resp.Topics {
-			if t.Topic == nil || t.IsInternal || metadata.InternalTopic(*t.Topic) || *t.Topic == "__remote_log_metadata" || !selects(*t.Topic) {
+			if t.Topic == nil || t.IsInternal || BrokerTopic(*t.Topic) || !selects(*t.Topic) {
 				continue
 			}
 			if err := client.Refused(*t.Topic, t.ErrorCode, nil); err != nil {
@@ -86,6 +91,32 @@ func (c *Conn) Deleted(ctx context.Context, name string) bool {
 	return errors.Is(err, kerr.UnknownTopicOrPartition)
 }
 
+// Hidden returns those names that ACLs keep this user from describing. Kafka does not reveal whether such a topic exists.
+func (c *Conn) Hidden(ctx context.Context, names []string) (hidden []string, err error) {
+	for names := range slices.Chunk(names, namesPerRequest) {
+		req := kmsg.NewPtrMetadataRequest()
+		req.AllowAutoTopicCreation = false
+		for _, name := range names {
+			req.Topics = append(req.Topics, kmsg.MetadataRequestTopic{Topic: &name})
+		}
+		var resp *kmsg.MetadataResponse
+		err := c.Retry(ctx, func(ctx context.Context) (err error) {
+			resp, err = req.RequestWith(ctx, c)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+		for _, t := range resp.Topics {
+			if t.Topic != nil && t.ErrorCode == kerr.TopicAuthorizationFailed.Code {
+				hidden = append(hidden, *t.Topic)
+			}
+		}
+	}
+	slices.Sort(hidden)
+	return hidden, nil
+}
+
 // describeTopics calls each with the DescribeConfigs result of every topic; again after a retriable error.
 func (c *Conn) describeTopics(ctx context.Context, names []string, each func(*kmsg.DescribeConfigsResponseResource) error) error {
 	for names := range slices.Chunk(names, namesPerRequest) {
@@ -117,38 +148,73 @@ func (c *Conn) LogStarts(ctx context.Context, topics []Topic) (Offsets, error) {
 }
 
 // StableEnds returns high watermarks below which every transaction that committed before the call is complete. A transaction's markers
-// follow its commit, so it first waits until the last stable offsets have reached the high watermarks of now.
-func (c *Conn) StableEnds(ctx context.Context, topics []Topic, wait time.Duration) (Offsets, error) {
+// follow its commit, so it first waits until the last stable offsets have reached the high watermarks of now. It passes the
+// description of each transaction that it waits for to waiting.
+func (c *Conn) StableEnds(ctx context.Context, topics []Topic, wait time.Duration, waiting func(txn string)) (Offsets, error) {
 	ends, err := c.allOffsets(ctx, c.Client, topics, client.End)
 	if err != nil {
 		return nil, err
 	}
+	var named openTxn
+	var description string
 	for deadline := time.Now().Add(wait); ; {
 		stable, err := c.allOffsets(ctx, c.WithStableOffsets(), topics, client.End)
 		if err != nil {
 			return nil, err
 		}
-		p, offset, blocked := firstBelow(topics, stable, ends)
-		switch {
-		case !blocked:
+		txn, blocked := firstBelow(topics, stable, ends)
+		if !blocked {
 			return c.allOffsets(ctx, c.Client, topics, client.End)
+		}
+		if txn != named {
+			named, description = txn, c.describeTxn(ctx, txn)
+			waiting(description)
+		}
+		switch {
 		case time.Now().After(deadline):
-			return nil, fmt.Errorf("%s: the transaction that began at offset %d is still open after %s", p, offset, wait)
+			return nil, fmt.Errorf("%s is still open after %s", description, wait)
 		case !client.Pause(ctx, retryInterval):
 			return nil, ctx.Err()
 		}
 	}
 }
 
-func firstBelow(topics []Topic, offsets, bounds Offsets) (p Partition, offset int64, found bool) {
+// openTxn is where an open transaction begins.
+type openTxn struct {
+	partition Partition
+	offset    int64
+}
+
+// describeTxn names a transaction as closely as the source allows. Only Kafka 3.0 and later can tell its transactional id.
+func (c *Conn) describeTxn(ctx context.Context, txn openTxn) string {
+	ctx, cancel := context.WithTimeout(ctx, goneAfter)
+	defer cancel()
+	text := fmt.Sprintf("the transaction that began at offset %d of %s", txn.offset, txn.partition)
+	chunk, err := c.Read(ctx, txn.partition, txn.offset, false)
+	if err != nil {
+		return text
+	}
+	first, err := record.ParseHeader(chunk.Batches)
+	if err != nil || !first.IsTransactional() {
+		return text
+	}
+	req := kmsg.NewPtrListTransactionsRequest()
+	req.ProducerIDFilters = []int64{first.ProducerID}
+	if resp, err := req.RequestWith(ctx, c); err == nil && len(resp.TransactionStates) == 1 {
+		return fmt.Sprintf("%s (transactional id %q)", text, resp.TransactionStates[0].TransactionalID)
+	}
+	return fmt.Sprintf("%s (producer id %d)", text, first.ProducerID)
+}
+
+func firstBelow(topics []Topic, offsets, bounds Offsets) (txn openTxn, found bool) {
 	for i := range topics {
 		for n, offset := range offsets[i] {
 			if offset < bounds[i][n] {
-				return topics[i].Partition(n), offset, true
+				return openTxn{topics[i].Partition(n), offset}, true
 			}
 		}
 	}
-	return p, 0, false
+	return txn, false
 }
 
 // allOffsets lists offsets through a client that has the wanted isolation level.

@@ -46,10 +46,11 @@ type copier struct {
 	importing *semaphore.Weighted // bytes
 	workers   sync.WaitGroup
 
-	mu       sync.Mutex
-	topics   map[string]*topic      // the read-only ones, by local name; only the round changes the map
-	assigned map[int32][]*partition // by source leader
-	pinned   map[int32]int64        // bytes of importing, by target leader
+	mu        sync.Mutex
+	topics    map[string]*topic      // the read-only ones, by local name; only the round changes the map
+	assigned  map[int32][]*partition // by source leader
+	pinned    map[int32]int64        // bytes of importing, by target leader
+	comparing bool
 
 	// the round's
 	offsets     offsetSync
@@ -139,6 +140,7 @@ func (c *copier) round(ctx context.Context, n int) error {
 	}
 	c.configure(ctx, source, n%settingsRounds == 0, &found)
 	m := c.measure(ctx, source)
+	c.startComparison(ctx)
 	c.commitOffsets(ctx, snapshot, m, &found)
 	found.add(c.followLogStarts(ctx, m))
 	return c.report(ctx, m, &found)
@@ -222,7 +224,7 @@ func (c *copier) adopt() {
 // adoptTopic requires mu.
 func (c *copier) adoptTopic(name string, stored *metadata.MirrorTopic) {
 	if c.topics[name] == nil {
-		c.topics[name] = new(topic)
+		c.topics[name] = &topic{uncomparedAt: time.Now()} // an earlier copier may have ended before its comparison
 	}
 	t := c.topics[name]
 	t.ref = c.importRef(name)

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -138,6 +139,8 @@ func (c *checker) check(ctx context.Context, user string) error {
 	c.problem(c.checkSourcePermissions(ctx, slices.Sorted(maps.Keys(source))))
 	c.checkTargetPermissions(ctx, user, groups)
 	c.checkAccess(ctx, names, groups)
+	c.checkClients(ctx)
+	c.plan.Warnings = append(c.plan.Warnings, c.hiddenWarnings(ctx)...)
 	return ctx.Err()
 }
 
@@ -182,6 +185,9 @@ func (c *checker) checkTopics(ctx context.Context, topics []logcopy.Topic) error
 			err = fmt.Errorf("%w; override it with -c KEY=VALUE", err)
 		}
 		c.problem(err)
+		if adjustment := configs[t.Name].Adjustment(); adjustment != "" {
+			c.warn("%s: %s", t.Name, adjustment)
+		}
 		for _, name := range ignored {
 			c.warn("%s: %s=%s is not copied, because it has no effect in Cordwood", t.Name, name, configs[t.Name].Values[name])
 		}
@@ -189,7 +195,7 @@ func (c *checker) checkTopics(ctx context.Context, topics []logcopy.Topic) error
 	})
 }
 
-// checkAccess examines the ACLs, quotas and users.
+// checkAccess examines the ACLs and quotas.
 func (c *checker) checkAccess(ctx context.Context, topics map[string]string, groups []string) {
 	if logcopy.ACLScope(c.State.Spec.ACLs) != logcopy.ACLsNone {
 		acls, omitted, err := c.planACLs(ctx, topics, groups)
@@ -199,23 +205,36 @@ func (c *checker) checkAccess(ctx context.Context, topics map[string]string, gro
 	quotas, err := c.Source.Quotas(ctx)
 	if c.State.Spec.Quotas && err != nil {
 		c.problem(fmt.Errorf("read the source's quotas: %w", err))
+	} else if errors.Is(err, logcopy.ErrNoQuotaAPI) {
+		c.warn("%v", err)
 	}
 	for _, q := range quotas {
 		if !c.State.Spec.Quotas {
-			c.warn("the quotas of %v are not copied without --quotas", q.Entity)
+			c.warn("the quotas of %s are not copied without --quotas", logcopy.EntityName(q.Entity))
 		} else {
 			c.problem((&access.QuotaChange{Entity: q.Entity, Set: q.Limits}).Check())
 		}
 	}
-	there, err := c.Source.Accounts(ctx)
-	here, targetErr := c.Target.Accounts(ctx)
-	if err := errors.Join(err, targetErr); err != nil {
-		c.warn("the users to create are unknown: %v", err)
-		return
+}
+
+// checkClients warns of the users and broker configs that clients will miss.
+func (c *checker) checkClients(ctx context.Context) {
+	v := &inventory{Link: c.Link}
+	acls, _ := c.sourceACLs(ctx) // checkAccess or checkSource reports the error
+	v.addUsers(ctx, acls)
+	if mayAllowEveryone(v.addBrokerConfigs(ctx)) {
+		c.warn("the source sets %s: if it is true, the first ACL on a topic, group or the cluster locks out all other clients, "+
+			"so make the mirror's user a super user instead of granting it ACLs", allowEveryone)
 	}
-	for _, user := range there {
-		if !slices.ContainsFunc(here, func(a client.Account) bool { return a.Name == user.Name }) {
-			c.warn("user %s must be created with cordwood user add: credentials cannot be exported", user.Name)
+	for _, item := range v.items {
+		switch {
+		case !item.Unexplained():
+		case item.Name == "":
+			c.warn("the %ss to set up are unknown: %s", strings.ReplaceAll(item.Kind, "-", " "), item.Detail)
+		case item.Kind == "user":
+			c.warn("user %s %s", item.Name, item.Detail)
+		default:
+			c.warn("%s: %s", item.Name, item.Detail)
 		}
 	}
 }

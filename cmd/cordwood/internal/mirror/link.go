@@ -7,7 +7,8 @@
 //   - A round every few seconds (copier.go) discovers topics (discover.go), measures and reports the lag (report.go), and copies group
 //     offsets (offsets.go), configs, ACLs and quotas (settings.go).
 //
-// Link.Promote (promote.go) and Link.Failover (failover.go) make topics writable.
+// Link.Promote (promote.go) and Link.Failover (failover.go) make topics writable. Link.Verify (verify.go) compares the records, and
+// Link.Inventory (inventory.go) everything else.
 package mirror
 
 import (
@@ -118,6 +119,14 @@ func (l *Link) localNames() map[string]string {
 		names[t.Source] = name
 	}
 	return names
+}
+
+// sourceNames returns the source's names of some topics, in the same order.
+func (l *Link) sourceNames(names []string) (source []string) {
+	for _, name := range names {
+		source = append(source, l.State.Topics[name].Source)
+	}
+	return source
 }
 
 // selector returns a test for the source topics that the mirror has or should have.

@@ -32,6 +32,7 @@ type topic struct {
 	repartition     bool // of Kafka Streams, which deletes its records as soon as it has processed them
 
 	missingSince time.Time // from the source
+	uncomparedAt time.Time // when it last may have missed a tombstone; zero once a comparison has begun. See stale.go
 }
 
 // partition is the copier's view of a partition. copier.mu guards all but the first three fields.
@@ -149,7 +150,11 @@ func (p *partition) fetched(f *logcopy.Fetched, began, now time.Time) (chunk log
 		p.syncedAt, p.goalAt = later(p.syncedAt, began), time.Time{}
 		return chunk, false
 	}
-	if (chunk.Sparse || chunk.From > p.end) && p.mayBeStale(now) {
+	hasGap := chunk.Sparse || chunk.From > p.end
+	if hasGap {
+		p.topic.uncomparedAt = later(p.topic.uncomparedAt, now)
+	}
+	if hasGap && p.mayBeStale(now) {
 		p.halt(metadata.StopStale, f.HighWatermark,
 			"it has been behind for longer than the source's delete.retention.ms of %s, and the source has compacted offsets from %d on, "+
 				"so tombstones or transaction markers may be missing", p.topic.deleteRetention, p.end)

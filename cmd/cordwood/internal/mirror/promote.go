@@ -54,10 +54,15 @@ func (l *Link) Promote(ctx context.Context, opt PromoteOptions) (*Promotion, err
 	if err != nil {
 		return nil, err
 	}
+	differing, err := l.checkCompacted(ctx, settled.names, opt.Meter)
+	if err != nil {
+		return nil, err
+	}
+	warnings = slices.Concat(warnings, differing, l.hiddenWarnings(ctx))
 	result := &Promotion{Topics: append([]string{}, settled.names...), DryRun: opt.DryRun, Groups: len(groupsOf(settled.offsets)),
 		Warnings: append([]string{}, slices.Concat(warnings, problemTexts(settled.warnings))...)}
 	if opt.DryRun || len(settled.names) == 0 {
-		result.Warnings = append(result.Warnings, problemTexts(settled.differing)...)
+		result.Warnings = append(result.Warnings, slices.Concat(problemTexts(settled.differing), l.missingACLs(ctx))...)
 		return result, nil
 	}
 	opt.Meter.Begin("copying configs, ACLs and group offsets", 0)
@@ -68,7 +73,7 @@ func (l *Link) Promote(ctx context.Context, opt PromoteOptions) (*Promotion, err
 	if warnings, err = l.finishCopy(ctx, settled); err != nil {
 		return nil, err
 	}
-	result.Warnings = append(result.Warnings, warnings...)
+	result.Warnings = append(result.Warnings, slices.Concat(warnings, l.missingACLs(ctx))...)
 	last, err := l.inspectFully(ctx, opt.Topics)
 	switch {
 	case err != nil:

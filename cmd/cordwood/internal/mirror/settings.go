@@ -11,7 +11,6 @@ import (
 	"strings"
 	"time"
 
-	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
@@ -59,7 +58,7 @@ func (t *topic) configure(name string, source map[string]string) {
 	}
 	ms, _ := strconv.ParseInt(source[metadata.SettingDeleteRetentionMS], 10, 64) // 0, the strictest, if the source does not say
 	t.configured, t.deleteRetention = true, time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond)))*time.Millisecond
-	t.compacted = slices.Contains(metadata.SplitList(source[metadata.SettingCleanupPolicy]), "compact")
+	t.compacted = logcopy.Configs{Values: source}.Compacted()
 	// Without retention, only DeleteRecords moves its log start offset.
 	t.repartition = strings.HasSuffix(name, "-repartition") && source[metadata.SettingRetentionMS] == "-1" &&
 		source[metadata.SettingRetentionBytes] == "-1"
@@ -68,10 +67,7 @@ func (t *topic) configure(name string, source map[string]string) {
 // copyConfigs gives read-only topics the effective configs of their sources, which it returns by source name. failed has the errors of
 // single topics.
 func (l *Link) copyConfigs(ctx context.Context, names []string) (source map[string]logcopy.Configs, failed []error, err error) {
-	var sourceNames []string
-	for _, name := range names {
-		sourceNames = append(sourceNames, l.State.Topics[name].Source)
-	}
+	sourceNames := l.sourceNames(names)
 	if source, failed, err = l.Source.SomeConfigs(ctx, sourceNames); err != nil {
 		return nil, nil, fmt.Errorf("source: %w", err)
 	}
@@ -101,8 +97,8 @@ func (l *Link) copyConfigs(ctx context.Context, names []string) (source map[stri
 // planACLs returns the ACLs that the target should have for some topics and groups, and describes the source's others. It refuses a
 // target that would not enforce them. topics maps the source's names to the local ones.
 func (l *Link) planACLs(ctx context.Context, topics map[string]string, groups []string) (acls []access.Rule, omitted []string, err error) {
-	source, err := l.Source.AccessRules(ctx, client.AnyRule())
-	if errors.Is(err, kerr.SecurityDisabled) || err == nil && len(source) == 0 {
+	source, err := l.sourceACLs(ctx)
+	if err == nil && len(source) == 0 {
 		return nil, nil, nil
 	}
 	if err != nil {

@@ -3,7 +3,6 @@ package mirror
 import (
 	"context"
 	"fmt"
-	"strings"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
 	"cordwood/fsm/metadata"
@@ -30,6 +29,7 @@ type TopicComparison struct {
 	// ByKey is set if either cluster compacts the topic. The latest committed record of each key is then compared, instead of batches.
 	ByKey      bool                  `json:"byKey"`
 	Difference string                `json:"difference,omitempty"` // of the topic as a whole
+	Unknown    string                `json:"unknown,omitempty"`    // why it could not be compared at all
 	Partitions []PartitionComparison `json:"partitions"`
 }
 
@@ -99,7 +99,8 @@ func (p *topicPair) fail(err error) {
 	}
 }
 
-// pairTopics finds topics in both clusters. If whole is set, it adds those that the mirror selects and has not created.
+// pairTopics finds topics in both clusters. If whole is set, it adds those that the mirror selects and has not created, or
+// cannot see.
 func (l *Link) pairTopics(ctx context.Context, names []string, whole bool) ([]*topicPair, error) {
 	_, local, err := l.Target.Topics(ctx, func(name string) bool { return l.State.Topics[name] != nil })
 	if err != nil {
@@ -117,13 +118,21 @@ func (l *Link) pairTopics(ctx context.Context, names []string, whole bool) ([]*t
 	for _, name := range names {
 		pairs = append(pairs, pairTopic(name, l.State.Topics[name], sources, targets))
 	}
-	if whole {
-		for _, t := range l.missingTopics(sources) {
-			missing := TopicComparison{Name: l.localName(t.Name), Source: t.Name, Difference: "the topic is selected, but not mirrored yet"}
-			pairs = append(pairs, &topicPair{TopicComparison: missing})
+	if !whole {
+		return pairs, nil
+	}
+	for _, t := range l.missingTopics(sources) {
+		missing := TopicComparison{Name: l.localName(t.Name), Source: t.Name, Difference: "the topic is selected, but not mirrored yet"}
+		pairs = append(pairs, &topicPair{TopicComparison: missing})
+	}
+	hidden, err := l.namedHiddenTopics(ctx)
+	known := l.localNames()
+	for _, name := range hidden {
+		if known[name] == "" { // else it already counts as a difference
+			pairs = append(pairs, &topicPair{TopicComparison: TopicComparison{Name: l.localName(name), Source: name, Unknown: hiddenDetail}})
 		}
 	}
-	return pairs, nil
+	return pairs, err
 }
 
 func pairTopic(name string, mt *metadata.MirrorTopic, sources, targets map[string]logcopy.Topic) *topicPair {
@@ -206,5 +215,5 @@ func describeLogs(ctx context.Context, side string, c *logcopy.Conn, t logcopy.T
 	for _, n := range numbers {
 		logs = append(logs, &comparedLog{side: side, conn: c, partition: t.Partition(int(n)), start: starts[n], stable: stable[n], end: ends[n]})
 	}
-	return logs, strings.Contains(configs[t.Name].Values[metadata.SettingCleanupPolicy], "compact"), nil
+	return logs, configs[t.Name].Compacted(), nil
 }

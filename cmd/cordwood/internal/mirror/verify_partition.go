@@ -75,7 +75,7 @@ func (c *comparison) compareBounds(ctx context.Context) error {
 		return differs("the source ends at offset %d, but offsets up to %d were copied", c.source.end, c.target.end-1)
 	}
 	if c.promoted { // it has its own retention
-		return nil
+		return c.findStranded(ctx)
 	}
 	below := comparison{PartitionComparison: &PartitionComparison{}, meter: c.meter}
 	for e, err := range below.scan(ctx, c.source, c.source.start, c.source.start+c.Below) {
@@ -83,6 +83,18 @@ func (c *comparison) compareBounds(ctx context.Context) error {
 			return err
 		}
 		return differs("offset %d is only in the source: the target's log starts at %d", max(e.offset, c.source.start), c.target.start)
+	}
+	return nil
+}
+
+// findStranded looks for a committed record that the source has beyond the point of promotion. Markers alone are no difference.
+func (c *comparison) findStranded(ctx context.Context) error {
+	beyond := comparison{PartitionComparison: &PartitionComparison{}, byKey: true, meter: c.meter}
+	for e, err := range beyond.scan(ctx, c.source, max(c.target.end, c.source.start), c.source.stable) {
+		if err != nil {
+			return err
+		}
+		return differs("the source has records from offset %d on that were not copied before the promotion", e.offset)
 	}
 	return nil
 }

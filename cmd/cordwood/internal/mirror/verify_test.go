@@ -69,7 +69,7 @@ func TestVerifyBatches(t *testing.T) {
 			w.expect("equal [0,2)")
 			w.source.write("c=stranded")
 			w.target.deleteBefore(1)
-			w.expect("equal [1,2) lag 1, below 1")
+			w.expect("different [1,2) lag 1, below 1, the source has records from offset 2 on that were not copied before the promotion")
 			w.target.deleteBefore(4)
 			w.expect("skipped [3,3) below 3")
 		},

@@ -1,0 +1,101 @@
+package backup
+
+import (
+	"context"
+	"io/fs"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+	"github.com/twmb/franz-go/pkg/kversion"
+
+	"cordwood/cmd/cordwood/internal/logcopy"
+	"cordwood/cmd/cordwood/internal/store"
+)
+
+// The fake cleaner removes a tombstone at once, but the source claims to keep it for a day, as Kafka before 3.1 does.
+func TestTombstoneThatVanishesBetweenTwoFetches(t *testing.T) {
+	w := newWorld(t, kfake.MaxVersions(kversion.V2_8_0()))
+	require.NoError(t, w.cluster.CreateTopic("c", 1, map[string]string{"cleanup.policy": "compact", "delete.retention.ms": "0"}))
+	w.produce("c", large("a=1"), large("k=1"), large("b=1"))
+	require.NoError(t, w.conn.ProduceSync(t.Context(), &kgo.Record{Topic: "c", Key: []byte("k")}).FirstErr())
+	w.produce("c", "z=1")
+	w.atFetch(1, w.cluster.Compact)
+	b := w.create(false)
+	require.Equal(t, []string{"0:a=1", "2:b=1", "4:z=1"}, w.records(b, "c"))
+	require.Contains(t, b.Warnings, "c/0 is copied again: the source compacted it during the backup")
+
+	// The gaps remain, but nothing changes during the next copy.
+	w.produce("c", large("c=1"), large("d=1"), large("d=2"), "y=1")
+	w.cluster.Compact()
+	b = w.create(false)
+	require.Equal(t, []string{"0:a=1", "2:b=1", "4:z=1", "5:c=1", "7:d=2", "8:y=1"}, w.records(b, "c"))
+	require.NotContains(t, b.Warnings, "c/0 is copied again: the source compacted it during the backup")
+}
+
+func TestSourceWithoutAQuotaAPI(t *testing.T) {
+	w := newWorld(t, kfake.MaxVersions(kversion.V2_3_0()))
+	w.produce("t", "a")
+	b := w.create(false)
+	require.Equal(t, []string{"0:a"}, w.records(b, "t"))
+	require.Contains(t, b.Warnings, "the backup has no quotas: "+logcopy.ErrNoQuotaAPI.Error())
+}
+
+func TestDeposedLeaderIsNoDivergence(t *testing.T) {
+	w := newWorld(t)
+	names := []kmsg.MetadataRequestTopic{{Topic: new("t")}}
+	stale, err := (&kmsg.MetadataRequest{Topics: names}).RequestWith(t.Context(), w.conn)
+	require.NoError(t, err)
+	leader := w.cluster.LeaderFor("t", 0)
+	require.NoError(t, w.cluster.MoveTopicPartition("t", 0, leader))
+	w.produce("t", "a")
+	p := logcopy.Partition{Topic: "t", TopicID: stale.Topics[0].TopicID}
+
+	w.cluster.ControlKey(kmsg.Metadata.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		asked := r.(*kmsg.MetadataRequest).Topics
+		return stale, nil, len(asked) == 1
+	})
+	w.cluster.ControlKey(kmsg.OffsetForLeaderEpoch.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		req := r.(*kmsg.OffsetForLeaderEpochRequest)
+		denial := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
+		denial.Topics = []kmsg.OffsetForLeaderEpochResponseTopic{{Topic: "t",
+			Partitions: []kmsg.OffsetForLeaderEpochResponseTopicPartition{{LeaderEpoch: -1, EndOffset: -1}}}}
+		return denial, nil, req.Topics[0].Partitions[0].CurrentLeaderEpoch == 0
+	})
+	require.NoError(t, w.conn.Cursor(p, logcopy.Position{Offset: 1, Epoch: 1}).Check(t.Context()))
+}
+
+// notFound reports one key as missing a number of times.
+type notFound struct {
+	store.Store
+	key   string
+	times int
+}
+
+func (s *notFound) Get(ctx context.Context, key string, limit int64) ([]byte, error) {
+	if key == s.key && s.times > 0 {
+		s.times--
+		return nil, fs.ErrNotExist
+	}
+	return s.Store.Get(ctx, key, limit)
+}
+
+func TestListedManifestIsNeverTakenForAbsent(t *testing.T) {
+	w := newWorld(t)
+	w.produce("t", "a")
+	w.create(false)
+	w.produce("t", "b")
+	newest := w.create(false)
+	key := manifestKey(newest.Full, newest.ID)
+
+	catalog, err := listNewest(t.Context(), &notFound{w.disk, key, 1}, "")
+	require.NoError(t, err)
+	found, err := catalog.find("")
+	require.NoError(t, err)
+	require.Equal(t, newest.ID, found.ID)
+
+	_, err = listNewest(t.Context(), &notFound{w.disk, key, manifestReads}, "")
+	require.ErrorIs(t, err, store.ErrUnavailable)
+}

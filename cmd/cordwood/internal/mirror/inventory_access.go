@@ -1,0 +1,217 @@
+package mirror
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"maps"
+	"slices"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/cmd/cordwood/internal/logcopy"
+	"cordwood/fsm/access"
+	"cordwood/transport/client"
+)
+
+// sourceACLs returns all ACLs of the source; none if it has no authorizer.
+func (l *Link) sourceACLs(ctx context.Context) ([]access.Rule, error) {
+	acls, err := l.Source.AccessRules(ctx, client.AnyRule())
+	if errors.Is(err, kerr.SecurityDisabled) {
+		return nil, nil
+	}
+	return acls, err
+}
+
+// hiddenTopics returns the selected names in topic ACLs of a pattern type that this user cannot describe.
+func (l *Link) hiddenTopics(ctx context.Context, acls []access.Rule, pattern kmsg.ACLResourcePatternType) ([]string, error) {
+	selects, err := l.selector()
+	if err != nil {
+		return nil, err
+	}
+	names := map[string]bool{}
+	for _, acl := range acls {
+		named := acl.Kind == kmsg.ACLResourceTypeTopic && acl.Pattern == pattern && acl.Name != access.AnyName
+		if named && selects(acl.Name) && !logcopy.BrokerTopic(acl.Name) {
+			names[acl.Name] = true
+		}
+	}
+	return l.Source.Hidden(ctx, slices.Sorted(maps.Keys(names)))
+}
+
+const hiddenDetail = "the source's ACLs name it, but this user cannot describe it: grant that, or use --exclude"
+
+// namedHiddenTopics returns the selected topics that the source's ACLs name and hide; none if the ACLs are hidden too.
+func (l *Link) namedHiddenTopics(ctx context.Context) ([]string, error) {
+	acls, err := l.sourceACLs(ctx)
+	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+		return nil, nil
+	}
+	if err != nil {
+		return nil, fmt.Errorf("read the source's ACLs: %w", err)
+	}
+	return l.hiddenTopics(ctx, acls, kmsg.ACLResourcePatternTypeLiteral)
+}
+
+// addAccess adds the ACLs, the users, and the prefixes under which topics may be hidden.
+func (v *inventory) addAccess(ctx context.Context, selects func(string) bool) {
+	acls, err := v.sourceACLs(ctx)
+	if err != nil {
+		v.add("acl", "", VerdictFailed, "source: %v", err)
+	}
+	prefixes, err := v.hiddenTopics(ctx, acls, kmsg.ACLResourcePatternTypePrefixed)
+	if err != nil {
+		v.add("topic", "", VerdictFailed, "source: %v", err)
+	}
+	for _, prefix := range prefixes {
+		v.add("topic", prefix+"*", VerdictFailed, "the source's ACLs name this prefix, but this user cannot describe all its topics")
+	}
+	v.addACLs(ctx, acls, selects)
+	v.addUsers(ctx, acls)
+}
+
+func (v *inventory) addACLs(ctx context.Context, source []access.Rule, selects func(string) bool) {
+	wanted := logcopy.ACLScope(v.State.Spec.ACLs) != logcopy.ACLsNone
+	var have []access.Rule
+	if wanted && len(source) > 0 {
+		err := v.Target.CheckEnforcesACLs(ctx)
+		if err == nil {
+			have, err = v.Target.AccessRules(ctx, client.AnyRule())
+		}
+		if errors.Is(err, logcopy.ErrRefused) {
+			v.add("acl", "", VerdictDifferent, "the source has %d, and this cluster does not enforce any", len(source))
+			return
+		}
+		if err != nil {
+			v.add("acl", "", VerdictFailed, "%v", err)
+			return
+		}
+	}
+	slices.SortFunc(have, access.Compare)
+	names := v.localNames()
+	for _, acl := range source {
+		local := acl
+		namesTopic := acl.Kind == kmsg.ACLResourceTypeTopic && acl.Pattern == kmsg.ACLResourcePatternTypeLiteral && acl.Name != access.AnyName
+		if namesTopic {
+			local.Name = cmp.Or(names[acl.Name], acl.Name)
+		}
+		switch {
+		case !wanted:
+			v.add("acl", acl.String(), VerdictLeftOut, "by --acls none")
+		case allIn([]access.Rule{local}, have):
+			v.add("acl", acl.String(), VerdictEqual, "")
+		case namesTopic && !selects(acl.Name):
+			v.add("acl", acl.String(), VerdictLeftOut, "its topic is not selected")
+		default:
+			v.add("acl", acl.String(), VerdictDifferent, "it is missing here: add it with cordwood acl add, or use --acls all before the promotion")
+		}
+	}
+}
+
+// addUsers adds the source's SCRAM users, and the users that its ACLs name. No API lists those of PLAIN.
+func (v *inventory) addUsers(ctx context.Context, acls []access.Rule) {
+	versions, err := v.Source.Versions(ctx)
+	var there []client.Account
+	if err == nil && versions.Supports(kmsg.DescribeUserSCRAMCredentials) {
+		there, err = v.Source.Accounts(ctx)
+	} else if err == nil {
+		v.add("user", "", VerdictNotComparable, "Kafka before 2.7 cannot list its users, so only those with ACLs are known")
+	}
+	here, targetErr := v.Target.Accounts(ctx)
+	if err := cmp.Or(err, targetErr); err != nil {
+		v.add("user", "", VerdictFailed, "%v", err)
+		return
+	}
+	hasSCRAM := map[string]bool{}
+	for _, acl := range acls {
+		if name := access.UserOf(acl.Principal); name != "" && name != access.AnyName && name != "ANONYMOUS" {
+			hasSCRAM[name] = false
+		}
+	}
+	for _, user := range there {
+		hasSCRAM[user.Name] = true
+	}
+	for _, name := range slices.Sorted(maps.Keys(hasSCRAM)) {
+		switch {
+		case slices.ContainsFunc(here, func(a client.Account) bool { return a.Name == name && len(a.Mechanisms) > 0 }):
+			v.add("user", name, VerdictNotComparable, "exists here, but passwords cannot be compared")
+		case hasSCRAM[name]:
+			v.add("user", name, VerdictDifferent, "must be created with cordwood user import or user add")
+		case strings.Contains(name, "="):
+			v.add("user", name, VerdictNotComparable, "is the subject of a certificate")
+		default:
+			v.add("user", name, VerdictFailed, "has ACLs, and must be created with cordwood user add if it has a password, as with PLAIN")
+		}
+	}
+}
+
+func (v *inventory) addQuotas(ctx context.Context) {
+	source, err := v.Source.Quotas(ctx)
+	if errors.Is(err, logcopy.ErrNoQuotaAPI) {
+		v.add("quota", "", VerdictNotComparable, "%v", err)
+		return
+	}
+	var target []client.Quota
+	if len(source) > 0 {
+		target, err = v.Target.Quotas(ctx)
+	}
+	if err != nil {
+		v.add("quota", "", VerdictFailed, "%v", err)
+		return
+	}
+	have := map[access.Entity]map[string]float64{}
+	for _, q := range target {
+		have[q.Entity] = q.Limits
+	}
+	for _, q := range source {
+		name := logcopy.EntityName(q.Entity)
+		if maps.Equal(q.Limits, have[q.Entity]) {
+			v.add("quota", name, VerdictEqual, "")
+		} else {
+			v.add("quota", name, VerdictDifferent, "%s in the source and %s here", formatLimits(q.Limits), formatLimits(have[q.Entity]))
+		}
+	}
+}
+
+func formatLimits(limits map[string]float64) string {
+	var pairs []string
+	for _, key := range slices.Sorted(maps.Keys(limits)) {
+		pairs = append(pairs, fmt.Sprintf("%s=%.10g", key, limits[key]))
+	}
+	return cmp.Or(strings.Join(pairs, ","), "none")
+}
+
+// hiddenWarnings describes the result of namedHiddenTopics.
+func (l *Link) hiddenWarnings(ctx context.Context) (warnings []string) {
+	hidden, err := l.namedHiddenTopics(ctx)
+	if err != nil {
+		return []string{err.Error()}
+	}
+	for _, name := range hidden {
+		warnings = append(warnings, fmt.Sprintf("topic %s: %s", name, hiddenDetail))
+	}
+	return warnings
+}
+
+// missingACLs describes the source's ACLs that the target lacks. They cannot be copied after a promotion.
+func (l *Link) missingACLs(ctx context.Context) (warnings []string) {
+	selects, err := l.selector()
+	if err != nil || logcopy.ACLScope(l.State.Spec.ACLs) != logcopy.ACLsSelected {
+		return nil
+	}
+	acls, err := l.sourceACLs(ctx)
+	if err != nil {
+		return []string{fmt.Sprintf("the ACLs that are not copied are unknown: %v", err)}
+	}
+	v := &inventory{Link: l}
+	v.addACLs(ctx, acls, selects)
+	for _, item := range v.items {
+		if item.Unexplained() {
+			warnings = append(warnings, fmt.Sprintf("ACL %s: %s", item.Name, item.Detail))
+		}
+	}
+	return warnings
+}

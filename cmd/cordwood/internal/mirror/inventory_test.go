@@ -1,0 +1,57 @@
+package mirror
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"cordwood/cmd/cordwood/internal/logcopy"
+)
+
+func TestVerdictsOnGroupOffsets(t *testing.T) {
+	const none = -1
+	for name, c := range map[string]struct {
+		source, target    int64
+		promoted, running bool
+		want              Verdict
+	}{
+		"equal":                         {source: 5, target: 5, want: VerdictEqual},
+		"lowered to the end":            {source: 99, target: 10, promoted: true, want: VerdictEqual},
+		"behind a running copier":       {source: 5, target: 4, running: true, want: VerdictLagging},
+		"new to a running copier":       {source: 5, target: none, running: true, want: VerdictLagging},
+		"behind without a copier":       {source: 5, target: 4, want: VerdictDifferent},
+		"ahead before the promotion":    {source: 5, target: 6, running: true, want: VerdictDifferent},
+		"ahead after the promotion":     {source: 5, target: 6, promoted: true, want: VerdictEqual},
+		"behind after the promotion":    {source: 5, target: 4, promoted: true, running: true, want: VerdictDifferent},
+		"missing at offset 0, promoted": {source: 0, target: none, promoted: true, want: VerdictDifferent},
+	} {
+		var target []logcopy.GroupOffset
+		if c.target != none {
+			target = append(target, logcopy.GroupOffset{Group: "g", Topic: "new", Offset: c.target})
+		}
+		topic := &TopicComparison{Name: "new", Source: "old", Promoted: c.promoted, Partitions: []PartitionComparison{{End: 10}}}
+		got, _ := newOffsetComparison(target, []*TopicComparison{topic}, c.running).
+			compare(logcopy.GroupOffset{Group: "g", Topic: "old", Offset: c.source})
+		require.Equal(t, c.want, got, name)
+	}
+}
+
+func TestLagIsADifferenceOnlyWithoutACopier(t *testing.T) {
+	w := newVerifyWorld(t, "delete")
+	w.write("a=1")
+	w.source.write("b=1")
+	records, err := w.Verify(t.Context(), nil, 1, new(logcopy.Meter))
+	require.NoError(t, err)
+	stuck := Item{"topic", "t", VerdictDifferent, "it is behind its source, and no copier is running"}
+	w.State.ReportedAt = 1
+	for now, listed := range map[int64]bool{1: false, 3_600_000: true} {
+		w.State.Now = now
+		items, err := w.Inventory(t.Context(), records, nil)
+		require.NoError(t, err)
+		if listed {
+			require.Contains(t, items, stuck)
+		} else {
+			require.NotContains(t, items, stuck)
+		}
+	}
+}
