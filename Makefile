@@ -299,14 +299,14 @@ backup-s3: build ## back up a cluster under load to a local MinIO, destroy it an
 	$(LOOP) -run TestBackupToMinIO -minio "$(MINIO)"
 
 .PHONY: backup-kafka
-backup-kafka: build ## back up a real Kafka and restore it into Cordwood (needs Java and Maven)
+backup-kafka: build ## back up Kafka 2.3, 2.8, 3.9 and 4.4, and restore each into Cordwood (needs Java and Maven)
 	$(KAFKA) install
-	$(LOOP) -run TestBackupOfKafka -kafka "$(CURDIR)/$(KAFKA)"
+	$(LOOP) -run 'TestBackupOf(Older)?Kafka' -kafka "$(CURDIR)/$(KAFKA)"
 
 .PHONY: mirror-kafka
-mirror-kafka: build ## mirror a real Kafka that loses, deletes and compacts records (needs Java and Maven)
+mirror-kafka: build ## mirror Kafka 2.3, 2.8, 3.9 and 4.4 as they lose, delete and compact records, and import users (needs Java and Maven)
 	$(KAFKA) install
-	$(LOOP) -run 'TestMirrorSource|TestMirrorCrossesHugeGaps' -kafka "$(CURDIR)/$(KAFKA)"
+	$(LOOP) -run 'TestMirrorSource|TestMirrorCrossesHugeGaps|TestMirrorOfOlderKafka|TestImportUsersOfKafka' -kafka "$(CURDIR)/$(KAFKA)"
 
 .PHONY: migrate
 migrate: build ## mirror a real Kafka under load and faults, promote, and move its clients and a Streams application (needs Java and Maven)

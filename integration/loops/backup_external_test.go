@@ -111,7 +111,11 @@ func TestBackupOfKafkaRestoresIntoCordwood(t *testing.T) {
 
 // startKafka starts one node of Apache Kafka that compacts soon, with more lines for server.properties.
 func startKafka(t *testing.T, properties string) *systems.Kafka {
-	kafka := &systems.Kafka{Script: *kafkaScript, Dir: t.TempDir(), Nodes: 1, Heap: "400m",
+	return startKafkaVersion(t, "", properties)
+}
+
+func startKafkaVersion(t *testing.T, version, properties string) *systems.Kafka {
+	kafka := &systems.Kafka{Script: *kafkaScript, Version: version, Dir: t.TempDir(), Nodes: 1, Heap: "400m",
 		Properties: "log.cleaner.backoff.ms=100\n" + properties}
 	t.Cleanup(func() { require.NoError(t, kafka.Stop()) })
 	_, err := kafka.Start(t.Context())

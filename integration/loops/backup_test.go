@@ -305,3 +305,22 @@ func TestReleasedDataOfBackups(t *testing.T) {
 	require.Contains(t, target.CLIf("backup restore %s --quotas", backupSample).RequireExit(0).Output(), "1 group, 1 ACL and 1 quota")
 	require.Equal(t, want, content(t, target, backedUpTopics...))
 }
+
+func TestRestoreBesideTheOriginalCanSkipGroups(t *testing.T) {
+	e2e.Parallel(t)
+	c, dir := startMirrorNodes(t, 1, harness.Options{}), t.TempDir()
+	c.CreateUnreplicated("t", 1)
+	c.Send("t", 0, "a")
+	c.CommitOffset("live", "t", 1)
+	c.CommitOffset("wanted", "t", 0)
+	c.CLIf("backup create %s", dir).RequireExit(0)
+
+	out := c.CLIf("backup restore %s --rename t=old --dry-run", dir).RequireExit(0).Output()
+	require.Regexp(t, `would restore backup \S+, with 2 groups`, out)
+	require.Contains(t, out, "group live already exists")
+	require.Equal(t, []string{"t"}, c.TopicNames())
+
+	require.NotContains(t, c.CLIf("backup restore %s --rename t=old --skip-groups l.*", dir).RequireExit(0).Output(), "group live")
+	require.Equal(t, e2e.Offsets{"t/0": 1}, c.GroupOffsets("live"))
+	require.Equal(t, e2e.Offsets{"t/0": 0, "old/0": 0}, c.GroupOffsets("wanted"))
+}

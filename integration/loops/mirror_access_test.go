@@ -63,7 +63,8 @@ func TestMirrorCopiesACLsAndQuotas(t *testing.T) {
 	localQuota := map[string]float64{"consumer_byte_rate": 2048}
 
 	const definition = "--topics pay|log --rename pay=money"
-	requireLines(t, m.plan(0, definition).Warnings, "topic other is not copied", "User:wide .* not copied without --acls all", "--quotas")
+	requireLines(t, m.plan(0, definition).Warnings, "topic other is not copied", "User:wide .* not copied without --acls all",
+		"quotas of user alice .* --quotas", "user both has ACLs", "user eve has ACLs", "user gone has ACLs", "user wide has ACLs")
 	m.run("")
 	stay := []string{"allows User:both write on topic log", "allows User:local write on topic log"}
 	copied := []string{"allows User:* read on topic money", "denies User:eve read on topic money", "allows User:* read on group g"}
@@ -143,7 +144,7 @@ profile:
 	m.target.CLIf("acl add --user writer --operation alter --cluster --timeout 1m").RequireExit(0)
 	plan := m.plan(7, "--dry-run")
 	requireLines(t, plan.Problems, "configs of t0: not authorized", "source: the permission Read on topic t0", "topic t0: not authorized")
-	requireLines(t, plan.Warnings[2:], "user reader must be created",
+	requireLines(t, plan.Warnings[2:], "the broker configs to set up are unknown", "user reader must be created",
 		"writer lacks create, write, read, delete, alter, describe-configs, alter-configs on topic t0", "writer lacks read on group g")
 	m.source.CLIf("acl add --user reader --operation read,describe-configs --topic t* --timeout 1m").RequireExit(0)
 	m.target.CLIf("acl add --user writer --operation create,write,read,delete,alter,describe-configs,alter-configs" +

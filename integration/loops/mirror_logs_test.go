@@ -41,6 +41,11 @@ func logsOf(t *testing.T, e *e2e.Endpoint, topic string) (logs []partitionLog) {
 	return logs
 }
 
+// fetchByName is for sources without topic ids.
+type fetchByName struct{ *kmsg.FetchRequest }
+
+func (fetchByName) MaxVersion() int16 { return 12 }
+
 func readLog(t *testing.T, e *e2e.Endpoint, topic *kmsg.MetadataResponseTopic, n int32) (log partitionLog, err error) {
 	log.Start, log.End = e.OffsetRange(*topic.Topic, n)
 	var leader *kgo.Broker
@@ -53,12 +58,16 @@ func readLog(t *testing.T, e *e2e.Endpoint, topic *kmsg.MetadataResponseTopic, n
 		p := kmsg.NewFetchRequestTopicPartition()
 		p.Partition, p.FetchOffset, p.PartitionMaxBytes = n, next, 16<<20
 		req := kmsg.NewPtrFetchRequest()
-		req.Topics = []kmsg.FetchRequestTopic{{TopicID: topic.TopicID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
-		resp, err := req.RequestWith(t.Context(), leader)
+		req.Topics = []kmsg.FetchRequestTopic{{Topic: *topic.Topic, TopicID: topic.TopicID, Partitions: []kmsg.FetchRequestTopicPartition{p}}}
+		var sent kmsg.Request = req
+		if topic.TopicID == [16]byte{} {
+			sent = fetchByName{req}
+		}
+		resp, err := leader.Request(t.Context(), sent)
 		if err != nil {
 			return log, err
 		}
-		fetched := resp.Topics[0].Partitions[0]
+		fetched := resp.(*kmsg.FetchResponse).Topics[0].Partitions[0]
 		if len(fetched.RecordBatches) == 0 {
 			return log, fmt.Errorf("nothing at offset %d: error code %d", next, fetched.ErrorCode)
 		}

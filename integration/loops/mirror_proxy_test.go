@@ -11,9 +11,11 @@ import (
 	"sync"
 	"sync/atomic"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
@@ -31,6 +33,8 @@ type kafkaProxy struct {
 	observe     func(kmsg.Request) // may be nil
 	interceptor atomic.Pointer[interceptor]
 	fetchEdit   atomic.Pointer[fetchEdit]
+
+	bytesPerSecond atomic.Int64 // of the responses on each connection; 0: no limit
 }
 
 func startKafkaProxy(t *testing.T, backend string, observe func(kmsg.Request)) *kafkaProxy {
@@ -104,7 +108,22 @@ func (p *kafkaProxy) relay(client, node net.Conn) error {
 	}
 	out = resp.AppendTo(out)
 	endian.BigEndian.PutUint32(out, uint32(len(out)-4))
-	_, err = client.Write(out)
+	return p.send(client, out)
+}
+
+func (p *kafkaProxy) send(client net.Conn, response []byte) error {
+	const chunksPerSecond = 20
+	size := int(p.bytesPerSecond.Load() / chunksPerSecond)
+	pace := time.NewTicker(time.Second / chunksPerSecond)
+	defer pace.Stop()
+	for size > 0 && len(response) > size {
+		if _, err := client.Write(response[:size]); err != nil {
+			return err
+		}
+		response = response[size:]
+		<-pace.C
+	}
+	_, err := client.Write(response)
 	return err
 }
 
@@ -120,6 +139,9 @@ func (p *kafkaProxy) forward(node net.Conn, frame []byte, req kmsg.Request) kmsg
 	resp, r := req.ResponseKind(), kbin.Reader{Src: frame[8:]}
 	if hasHeaderTags(resp) {
 		kmsg.SkipTags(&r)
+	}
+	if req.Key() == kmsg.ApiVersions.Int16() && endian.BigEndian.Uint16(r.Src) == uint16(kerr.UnsupportedVersion.Code) {
+		resp.SetVersion(0)
 	}
 	if resp.ReadFrom(r.Src) != nil {
 		return nil

@@ -26,10 +26,13 @@ type sourceNode struct {
 	restart          func(t *testing.T, whileDown func())
 }
 
+// quickCoordinators is mirrorSettings for Kafka.
+const quickCoordinators = "group.initial.rebalance.delay.ms=0\noffsets.topic.num.partitions=1\ntransaction.state.log.num.partitions=1"
+
 // startSourceNode starts Kafka with -kafka, and else Cordwood.
 func startSourceNode(t *testing.T) sourceNode {
 	if *kafkaScript != "" {
-		kafka := startKafka(t, "group.initial.rebalance.delay.ms=0\noffsets.topic.num.partitions=1\ntransaction.state.log.num.partitions=1")
+		kafka := startKafka(t, quickCoordinators)
 		return sourceNode{kafka.Seeds()[0], filepath.Join(kafka.Dir, "1", "data"), func(t *testing.T, whileDown func()) {
 			require.NoError(t, kafka.Kill(1))
 			require.NoError(t, kafka.Stop()) // waits for the exit

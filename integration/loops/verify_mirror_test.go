@@ -73,10 +73,9 @@ func TestVerifyMirrorUnderLoadAndAfterPromotion(t *testing.T) {
 	stop()
 	target.CLIf("mirror promote m --settle 0s %s", from).RequireExit(0)
 	e2e.SendBatch(t, target.ManualClient(), "plain", 1, "local")
-	e2e.SendBatch(t, source.ManualClient(), "plain", 1, "stranded", "stranded")
 	out := target.CLIf("mirror verify m %s", from).RequireExit(0).Output()
 	require.Regexp(t, `plain +0 +equal +batch +1-8 +0`, out)
-	require.Regexp(t, `plain +1 +equal +batch +0-2 +2 +promoted: the lag will not be copied`, out)
+	require.Regexp(t, `plain +1 +equal +batch +0-2 +0`, out)
 	require.Regexp(t, `compacted +2 +equal +key`, out)
 
 	_, err := source.KafkaAdmin().UpdatePartitions(t.Context(), 4, "plain")
@@ -87,5 +86,8 @@ func TestVerifyMirrorUnderLoadAndAfterPromotion(t *testing.T) {
 	})
 	require.Equal(t, "plain\n", target.CLIf("mirror verify m -q -o name %s", from).RequireExit(20).Output())
 	target.CLIf("mirror verify m compacted %s", from).RequireExit(0)
+	e2e.SendBatch(t, source.ManualClient(), "compacted", 1, "stranded", "stranded")
+	require.Regexp(t, `compacted +1 +different .* 2 +the source has records from offset 0 on`,
+		target.CLIf("mirror verify m compacted %s", from).RequireExit(20).Output())
 	target.CLIf("mirror verify m unknown %s", from).RequireExit(4)
 }

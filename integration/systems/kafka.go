@@ -18,6 +18,7 @@ import (
 // Kafka is Apache Kafka on free ports. Each node is broker and controller, and has its data in Dir/ID/data.
 type Kafka struct {
 	Script, Dir string // Script is the path of integration/kafka/kafka.sh
+	Version     string // an earlier one, which runs with ZooKeeper; default: that of kafka.sh
 	KeyStore    string // as for Cordwood
 	Properties  string // more lines for server.properties
 	Nodes       int    // 1 or 3; default 3
@@ -69,7 +70,7 @@ func reservePorts(nodes int) (first int, err error) {
 func (k *Kafka) output(ctx context.Context, args ...string) (string, error) {
 	cmd := exec.CommandContext(ctx, k.Script, args...)
 	cmd.Env = append(os.Environ(), "HEAP="+cmp.Or(k.Heap, "1g"), "KEYSTORE="+k.KeyStore, "EXTRA="+k.Properties+"\n"+os.Getenv("EXTRA"))
-	cmd.Env = append(cmd.Env, "INTERNAL_ADVERTISED="+k.proxies)
+	cmd.Env = append(cmd.Env, "INTERNAL_ADVERTISED="+k.proxies, "KAFKA_VERSION="+k.Version)
 	if k.JavaOptions != "" {
 		cmd.Env = append(cmd.Env, "JAVA_TOOL_OPTIONS="+k.JavaOptions)
 	}
