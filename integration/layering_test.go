@@ -79,8 +79,7 @@ var rules = []rule{
 	{"configs", "", "every part gets its settings as plain values"},
 
 	{"cmd/cordwood/internal/kfaketest", "", "it only wraps a listener"},
-	{"cmd/cordwood/internal/javastore", "", "it only decodes files"},
-	{"cmd/cordwood/internal/kraft", "fsm/access logstore/record", "it only decodes files"},
+	{"cmd/cordwood/internal/kafkafile", "fsm/access logstore/record", "it only decodes files"},
 	{"cmd/cordwood/internal/store", "", "it stores objects without interpreting them"},
 	{"cmd/cordwood/internal/kafkascript", "transport/client", "it translates command lines, and leaves connecting to its caller"},
 	{"cmd/cordwood/internal/logcopy", "transport/client transport/dialect fsm/access fsm/metadata fsm/partition logstore/record",

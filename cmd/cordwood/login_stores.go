@@ -9,7 +9,7 @@ import (
 	"os"
 	"strings"
 
-	"cordwood/cmd/cordwood/internal/javastore"
+	"cordwood/cmd/cordwood/internal/kafkafile"
 )
 
 // javaStore is a truststore or keystore of a properties file.
@@ -56,7 +56,7 @@ func (c clientProperties) applyTruststore(p *profile) error {
 	}
 	data, err := s.read()
 	if err == nil {
-		p.roots, err = javastore.Pool(data, s.password)
+		p.roots, err = kafkafile.Pool(data, s.password)
 	}
 	if err != nil {
 		return fmt.Errorf("truststore %s: %w", s.location, err)
@@ -76,7 +76,7 @@ func (c clientProperties) applyKeystore(p *profile) error {
 	data, err := s.read()
 	p.keyPairs = make([]tls.Certificate, 1)
 	if err == nil {
-		p.keyPairs[0], err = javastore.KeyPair(data, s.password, cmp.Or(p.keyPassword, s.password))
+		p.keyPairs[0], err = kafkafile.KeyPair(data, s.password, cmp.Or(p.keyPassword, s.password))
 	}
 	if err != nil {
 		return fmt.Errorf("keystore %s: %w", s.location, err)

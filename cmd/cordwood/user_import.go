@@ -10,7 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
-	"cordwood/cmd/cordwood/internal/kraft"
+	"cordwood/cmd/cordwood/internal/kafkafile"
 	"cordwood/fsm/access"
 	"cordwood/transport/client"
 )
@@ -64,7 +64,7 @@ func newUserImport(a *app) *cobra.Command {
 			if _, err := os.Stat(f.dir); err != nil {
 				return pathError(err)
 			}
-			users, err := kraft.Users(os.DirFS(f.dir))
+			users, err := kafkafile.Users(os.DirFS(f.dir))
 			if err != nil {
 				return fmt.Errorf("nothing was imported: %s: %w", f.dir, err)
 			}

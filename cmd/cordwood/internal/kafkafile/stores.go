@@ -1,5 +1,4 @@
-// Package javastore reads Java's truststores and keystores. Like Java, it tells JKS from PKCS#12 by the content.
-package javastore
+package kafkafile
 
 import (
 	"bytes"
@@ -10,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"unicode"
 
 	"github.com/pavlo-v-chernykh/keystore-go/v4"
 	"software.sslmate.com/src/go-pkcs12"
@@ -95,18 +95,33 @@ func pkcs12Error(err error) error {
 func loadJKS(data []byte, password string) (keystore.KeyStore, error) {
 	store := keystore.New(keystore.WithOrderedAliases())
 	content := data[:max(0, len(data)-sha1.Size)]
+	latin1, err := jksPassword(password)
+	if err != nil {
+		return store, err
+	}
 	var salt []byte
-	for _, b := range []byte(password) {
+	for _, b := range latin1 {
 		salt = append(salt, 0, b)
 	}
 	digest := sha1.Sum(slices.Concat(salt, []byte("Mighty Aphrodite"), content)) //nolint:gosec // see the import
 	if password != "" && !bytes.HasSuffix(data, digest[:]) {
 		return store, errPassword
 	}
-	if err := store.Load(bytes.NewReader(slices.Concat(content, digest[:])), []byte(password)); err != nil {
+	if err := store.Load(bytes.NewReader(slices.Concat(content, digest[:])), latin1); err != nil {
 		return store, fmt.Errorf("it cannot be read as JKS: %w", err)
 	}
 	return store, nil
+}
+
+// jksPassword encodes a password for the library, which takes each byte for one of Java's characters.
+func jksPassword(password string) (latin1 []byte, err error) {
+	for _, r := range password {
+		if r > unicode.MaxLatin1 {
+			return nil, errors.New("a JKS password with characters beyond Latin-1 is not supported")
+		}
+		latin1 = append(latin1, byte(r))
+	}
+	return latin1, nil
 }
 
 // jksCertificates returns the trusted certificates, and that of each private key.
@@ -135,7 +150,11 @@ func jksKeyPair(data []byte, password, keyPassword string) (tls.Certificate, err
 	if len(aliases) != 1 {
 		return tls.Certificate{}, fmt.Errorf("it must hold one private key, and holds %d", len(aliases))
 	}
-	entry, err := store.GetPrivateKeyEntry(aliases[0], []byte(keyPassword))
+	latin1, err := jksPassword(keyPassword)
+	if err != nil {
+		return tls.Certificate{}, err
+	}
+	entry, err := store.GetPrivateKeyEntry(aliases[0], latin1)
 	if err != nil {
 		return tls.Certificate{}, fmt.Errorf("the password of its private key is wrong: %w", err)
 	}

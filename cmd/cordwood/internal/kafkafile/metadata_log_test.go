@@ -1,4 +1,4 @@
-package kraft
+package kafkafile
 
 import (
 	"fmt"

@@ -1,5 +1,4 @@
-// Package kraft reads SCRAM credentials from a copy of Kafka's metadata log, the directory __cluster_metadata-0. No API returns them.
-package kraft
+package kafkafile
 
 import (
 	"errors"
