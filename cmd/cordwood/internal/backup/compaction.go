@@ -17,18 +17,19 @@ import (
 // A copy of a compacted partition is wrong if it has a record, but lacks the tombstone or transaction marker that applies to it because
 // the cleaner removed that before it was read. Since Kafka 3.1 that takes delete.retention.ms. Earlier versions, and all versions for the
 // message formats v0 and v1, may do it at any time. But no cleaner removes a tombstone or marker before the records that it applies to.
-// So the copy is right if the source still has, after the copy, every batch that was copied before the last gap.
+// So where time proves nothing, the copy is right if the source still has every batch that was copied before the last gap.
 
 // maxCompactedCopies is how often a partition is copied before the backup gives up on its cleaner.
 const maxCompactedCopies = 3
 
-// errStale means that a compacted partition was read too slowly to be consistent.
+// errStale means that a partition is compacted faster than it can be copied.
 var errStale = errors.New("the copy is stale")
 
 // compactionCheck is what one copy of a compacted partition has seen.
 type compactionCheck struct {
 	firstRead time.Time
 	converted bool    // from message format v0 or v1
+	overdue   bool    // a gap was read later than delete.retention.ms after firstRead
 	copied    *digest // nil before the first chunk
 	lastGap   int64   // where the last chunk that lacks records begins
 	beforeGap []byte  // sum of copied at that offset; nil if there was no such chunk after the first
@@ -55,18 +56,16 @@ func (p *partitionCopy) followCompaction(ctx context.Context, chunk logcopy.Chun
 	if err != nil {
 		return fmt.Errorf("the source reports no valid %s: %w", metadata.SettingDeleteRetentionMS, err)
 	}
-	if took := time.Since(check.firstRead); chunk.From > p.Start && took.Milliseconds() > limit && !p.needsComparison() {
-		return fmt.Errorf("%w: it has taken %s, and %s is %d, so deleted keys could return: raise that config or the rate limit",
-			errStale, took.Round(time.Millisecond), metadata.SettingDeleteRetentionMS, limit)
-	}
+	check.overdue = time.Since(check.firstRead).Milliseconds() >= limit
 	ends, err := p.source.AllOffsets(ctx, t.Name, []int32{int32(p.number)}, client.End)
 	p.target = max(p.target, ends[int32(p.number)])
 	return err
 }
 
-// needsComparison reports whether the copy has a gap about which delete.retention.ms says nothing.
+// needsComparison reports whether the copy has a gap that delete.retention.ms does not cover.
 func (p *partitionCopy) needsComparison() bool {
-	return p.compaction.beforeGap != nil && (p.versions.BeforeKafka31() || p.compaction.converted)
+	check := &p.compaction
+	return check.beforeGap != nil && (check.overdue || check.converted || p.versions.BeforeKafka31())
 }
 
 // sourceUnchanged reads the source again up to the last gap, and reports whether it still has the batches that were copied.

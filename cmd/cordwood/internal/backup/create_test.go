@@ -144,9 +144,9 @@ func TestCompactionDuringTheBackup(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []string{"0:a=1", "1:b=1", "3:c=1", "4:d=1", "5:k=2", "6:z=1"}, w.records(b, "c"))
 
-	w, _, err = run("1")
-	require.ErrorIs(t, err, errStale)
-	require.Empty(t, w.listed())
+	w, b, err = run("1") // the batches before the gap are unchanged, so no tombstone of theirs is missing
+	require.NoError(t, err)
+	require.Equal(t, []string{"0:a=1", "1:b=1", "3:c=1", "4:d=1", "5:k=2", "6:z=1"}, w.records(b, "c"))
 }
 
 func TestBackupWaitsForOpenTransactions(t *testing.T) {

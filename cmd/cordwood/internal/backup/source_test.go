@@ -35,6 +35,30 @@ func TestTombstoneThatVanishesBetweenTwoFetches(t *testing.T) {
 	require.NotContains(t, b.Warnings, "c/0 is copied again: the source compacted it during the backup")
 }
 
+func TestPartitionThatIsCompactedDuringEveryCopyFailsTheBackup(t *testing.T) {
+	w := newWorld(t)
+	require.NoError(t, w.cluster.CreateTopic("c", 1, map[string]string{"cleanup.policy": "compact", "delete.retention.ms": "0"}))
+	w.produce("c", large("a=1"), large("k=1"), large("k=2"), "z=1")
+	// Each copy reads a value of k in its first fetch, and finds a gap in its second.
+	fetches := 0
+	w.cluster.ControlKey(kmsg.Fetch.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		if p := r.(*kmsg.FetchRequest).Topics[0].Partitions[0]; p.FetchOffset == 0 {
+			fetches = 0
+		}
+		if fetches++; fetches == 2 {
+			w.cluster.SleepControl(func() {
+				w.produce("c", large("k=3"), large("k=4"), "z=2")
+				w.cluster.Compact()
+				w.produce("c", large("k=5"))
+			})
+		}
+		return nil, nil, false
+	})
+	_, err := w.try(false)
+	require.ErrorIs(t, err, errStale)
+	require.Empty(t, w.listed())
+}
+
 func TestSourceWithoutAQuotaAPI(t *testing.T) {
 	w := newWorld(t, kfake.MaxVersions(kversion.V2_3_0()))
 	w.produce("t", "a")

@@ -154,7 +154,8 @@ func (p *partition) fetched(f *logcopy.Fetched, began, now time.Time) (chunk log
 	if hasGap {
 		p.topic.uncomparedAt = later(p.topic.uncomparedAt, now)
 	}
-	if hasGap && p.mayBeStale(now) {
+	comparedLater := p.syncedAt.IsZero() && p.topic.deleteRetention < shortDeleteRetention // see stale.go
+	if hasGap && p.mayBeStale(now) && !comparedLater {
 		p.halt(metadata.StopStale, f.HighWatermark,
 			"it has been behind for longer than the source's delete.retention.ms of %s, and the source has compacted offsets from %d on, "+
 				"so tombstones or transaction markers may be missing", p.topic.deleteRetention, p.end)

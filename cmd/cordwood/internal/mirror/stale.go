@@ -13,13 +13,18 @@ import (
 
 // Kafka before 3.1, and every version for the message formats v0 and v1, may remove a tombstone or transaction marker in the first
 // compaction that reaches it. partition.mayBeStale says nothing about such a source, so its compacted topics are compared by key: by the
-// copier after it has crossed a gap, and again before a promotion.
+// copier after it has crossed a gap, and again before a promotion. So is a topic with a short delete.retention.ms, which no first
+// copy could meet.
 
-// comparisonRetry is how long the copier waits after a comparison has failed.
-const comparisonRetry = time.Minute
+const (
+	// comparisonRetry is how long the copier waits after a comparison has failed.
+	comparisonRetry = time.Minute
+	// shortDeleteRetention is the delete.retention.ms below which a topic is compared.
+	shortDeleteRetention = time.Hour
+)
 
-// compareLegacyCompacted compares those of the topics that have such a cleaner.
-func (l *Link) compareLegacyCompacted(ctx context.Context, names []string, meter *logcopy.Meter) ([]*TopicComparison, error) {
+// compareCompacted compares those of the topics that need it.
+func (l *Link) compareCompacted(ctx context.Context, names []string, meter *logcopy.Meter) ([]*TopicComparison, error) {
 	versions, err := l.Source.Versions(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("source: %w", err)
@@ -28,25 +33,26 @@ func (l *Link) compareLegacyCompacted(ctx context.Context, names []string, meter
 	if err != nil {
 		return nil, fmt.Errorf("source: %w", err)
 	}
-	var legacy []string
+	var selected []string
 	for _, name := range names {
-		if !configs[l.State.Topics[name].Source].Compacted() {
+		source := configs[l.State.Topics[name].Source]
+		if !source.Compacted() {
 			continue
 		}
-		affected := versions.BeforeKafka31()
+		affected := versions.BeforeKafka31() || deleteRetentionOf(source.Values) < shortDeleteRetention
 		if !affected {
 			if affected, err = l.hasLegacyMessages(ctx, name); err != nil {
 				return nil, fmt.Errorf("source: %w", err)
 			}
 		}
 		if affected {
-			legacy = append(legacy, name)
+			selected = append(selected, name)
 		}
 	}
-	if len(legacy) == 0 {
+	if len(selected) == 0 {
 		return nil, nil
 	}
-	return l.Verify(ctx, legacy, concurrentRequests, meter)
+	return l.Verify(ctx, selected, concurrentRequests, meter)
 }
 
 // hasLegacyMessages reports whether some partition of a topic's source begins in message format v0 or v1.
@@ -70,7 +76,7 @@ func (l *Link) hasLegacyMessages(ctx context.Context, name string) (bool, error)
 
 // checkCompacted refuses a promotion of topics that have missed a tombstone or marker.
 func (l *Link) checkCompacted(ctx context.Context, names []string, meter *logcopy.Meter) (warnings []string, err error) {
-	topics, err := l.compareLegacyCompacted(ctx, names, meter)
+	topics, err := l.compareCompacted(ctx, names, meter)
 	if err != nil {
 		return nil, err
 	}
@@ -119,7 +125,7 @@ func (c *copier) startComparison(ctx context.Context) {
 	link := *c.Link // the round replaces State
 	c.workers.Go(func() {
 		for name, t := range due {
-			results, err := link.compareLegacyCompacted(ctx, []string{name}, &logcopy.Meter{Rate: c.opt.Rate})
+			results, err := link.compareCompacted(ctx, []string{name}, &logcopy.Meter{Rate: c.opt.Rate})
 			if err = errors.Join(err, c.haltDiffering(t, results)); err != nil && ctx.Err() == nil {
 				c.opt.Log("%s could not be compared with its source: %v", name, err)
 				c.mu.Lock()
