@@ -71,8 +71,8 @@ func (c clientProperties) applySASL(p *profile, flags *loginFlags) error {
 	if !slices.Contains(client.Mechanisms, p.Mechanism) {
 		return fmt.Errorf("sasl.mechanism %q is not one of %s", p.Mechanism, strings.Join(client.Mechanisms, ", "))
 	}
-	if p.Mechanism == client.OAuthBearer {
-		return nil // the token comes from --password-file
+	if p.Mechanism == client.OAuthBearer || p.Mechanism == client.AWSMSKIAM {
+		return nil // the token comes from --password-file, and the keys from the environment
 	}
 	options, err := jaasOptions(c.take("sasl.jaas.config"))
 	if err != nil {

@@ -107,6 +107,9 @@ func (s *scriptRun) security() (client.Security, error) {
 	if p.Mechanism == client.OAuthBearer {
 		return client.Security{}, errors.New("sasl.mechanism=OAUTHBEARER is not supported: use cordwood's own commands with --password-file")
 	}
+	if p.Mechanism == client.AWSMSKIAM {
+		return client.Security{}, errors.New("sasl.mechanism=AWS_MSK_IAM is not supported: use cordwood's own commands")
+	}
 	unapplied := slices.DeleteFunc(sortedKeys(properties), func(key string) bool {
 		return strings.HasPrefix(key, "ssl.") && !p.TLS || strings.HasPrefix(key, "sasl.") && p.Mechanism == ""
 	})

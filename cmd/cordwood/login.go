@@ -84,6 +84,10 @@ func (a *app) resolveOptions(ctx context.Context) (o client.Options, err error) 
 	if o.Mechanism != "" && !slices.Contains(client.Mechanisms, o.Mechanism) {
 		return o, usage(fmt.Sprintf("--mechanism %s: write one of %s", o.Mechanism, strings.Join(client.Mechanisms, ", ")))
 	}
+	if o.Mechanism == client.AWSMSKIAM {
+		o.AWS, err = a.awsKeys(p)
+		return o, err
+	}
 	o.User = cmp.Or(l.user, variable(userVariable, p.User != ""), p.User)
 	if !o.LogsIn() {
 		if l.passwordFile != "" {

@@ -10,6 +10,7 @@ import (
 	"cordwood/cmd/cordwood/internal/logcopy"
 	"cordwood/cmd/cordwood/internal/mirror"
 	"cordwood/fsm/metadata"
+	"cordwood/transport/client"
 )
 
 // mirrorCreateFlags are the flags of mirror create. parse completes the options from the others.
@@ -90,9 +91,13 @@ func (a *app) createMirror(ctx context.Context, f *mirrorCreateFlags, name strin
 	defer source.Close()
 	f.User = o.User
 	plan, err := (&mirror.Link{Name: name, Source: source, Target: target}).Create(ctx, f.CreateOptions)
-	switch {
-	case err != nil:
+	if err != nil {
 		return nil, err
+	}
+	if f.source.mechanism == client.AWSMSKIAM {
+		plan.Warnings = append(plan.Warnings, "IAM policies are not ACLs, and none are copied: create users and ACLs for the source's clients")
+	}
+	switch {
 	case len(plan.Problems) > 0:
 		err = newFailure(exitRefused, "the check found %s, and nothing was changed", count(len(plan.Problems), "problem"))
 	case plan.Created:

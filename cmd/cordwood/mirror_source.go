@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
@@ -17,6 +18,8 @@ type sourceFlags struct {
 	profile       string
 	brokers       []string
 	commandConfig string
+
+	mechanism string // of SASL; known once connected
 }
 
 func (f *sourceFlags) register(cmd *cobra.Command) *cobra.Command {
@@ -33,6 +36,11 @@ func (a *app) sourceApp(f *sourceFlags, storedProfile string) (*app, error) {
 	s := &app{in: a.in, out: a.out, err: a.err, timeout: a.timeout, quiet: a.quiet, verbose: a.verbose, brokers: f.brokers,
 		environ: []string{"HOME=" + a.variable("HOME"), "XDG_CONFIG_HOME=" + a.variable("XDG_CONFIG_HOME")},
 		login:   loginFlags{profile: f.profile, commandConfig: f.commandConfig}, global: new(pflag.FlagSet)}
+	for _, variable := range a.environ {
+		if strings.HasPrefix(variable, "AWS_") { // only the source can be Amazon MSK
+			s.environ = append(s.environ, variable)
+		}
+	}
 	switch {
 	case f.profile != "" && f.commandConfig != "":
 		return nil, usage("--from and --from-config exclude each other")
@@ -57,6 +65,7 @@ func (a *app) connectSource(ctx context.Context, f *sourceFlags, storedProfile s
 	if len(o.Seeds) == 0 {
 		return nil, usage("the source has no brokers: name it with --from PROFILE, --from-config FILE or --from-brokers HOST:PORT")
 	}
+	f.mechanism = o.Mechanism
 	c, err := s.connect(ctx)
 	if err != nil {
 		return nil, sourceFailure(err)

@@ -31,6 +31,7 @@ type profile struct {
 	Mechanism    string     `yaml:"mechanism"`
 
 	KeyPasswordFile string `yaml:"key_password_file"`
+	AWSAuth         string `yaml:"aws_auth"` // with AWS_MSK_IAM; as --s3-auth
 
 	// Only from --command-config:
 	password, keyPassword string

@@ -16,6 +16,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/sasl"
+	"github.com/twmb/franz-go/pkg/sasl/aws"
 	"github.com/twmb/franz-go/pkg/sasl/oauth"
 	"github.com/twmb/franz-go/pkg/sasl/plain"
 	"github.com/twmb/franz-go/pkg/sasl/scram"
@@ -27,18 +28,21 @@ const (
 	ScramSHA256 = "SCRAM-SHA-256"
 	ScramSHA512 = "SCRAM-SHA-512"
 	OAuthBearer = "OAUTHBEARER" // the password is a token, which names the user
+	AWSMSKIAM   = "AWS_MSK_IAM" // of Amazon MSK; Cordwood's nodes do not accept it
 )
 
 // Mechanisms lists them, the default first.
-var Mechanisms = []string{ScramSHA512, ScramSHA256, Plain, OAuthBearer}
+var Mechanisms = []string{ScramSHA512, ScramSHA256, Plain, OAuthBearer, AWSMSKIAM}
 
 // Security holds a client's TLS and SASL settings. The zero value is PLAINTEXT.
 type Security struct {
 	TLS            *tls.Config // nil: none
-	User, Password string      // an empty User disables SASL, except with OAuthBearer
+	User, Password string      // an empty User disables SASL, except with OAuthBearer and AWSMSKIAM
 	// Renewed returns the password for each authentication, which allows rotation. nil: use Password.
 	Renewed   func() (string, error)
 	Mechanism string // one of Mechanisms; empty: the first
+	// AWS returns the keys for each authentication with AWSMSKIAM.
+	AWS func(context.Context) (aws.Auth, error)
 }
 
 // Options are the options of a Kafka client that apply s.
@@ -54,9 +58,12 @@ func (s Security) Options() []kgo.Opt {
 }
 
 // LogsIn reports whether the client uses SASL.
-func (s Security) LogsIn() bool { return s.User != "" || s.Mechanism == OAuthBearer }
+func (s Security) LogsIn() bool { return s.User != "" || s.Mechanism == OAuthBearer || s.AWS != nil }
 
 func (s Security) saslMechanism() sasl.Mechanism {
+	if s.AWS != nil {
+		return aws.ManagedStreamingIAM(s.AWS)
+	}
 	password := s.Renewed
 	if password == nil {
 		password = func() (string, error) { return s.Password, nil }

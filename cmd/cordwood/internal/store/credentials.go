@@ -20,6 +20,22 @@ const (
 	AuthInstanceRole = "instance-role"
 )
 
+// ErrNoCredentials means that no static keys are configured.
+var ErrNoCredentials = errors.New("no S3 credentials")
+
+// AWSKeys returns the current keys of the source of credentials that the options choose, for another service than S3.
+func (o *S3Options) AWSKeys() (func() (credentials.Value, error), error) {
+	transport, err := newTransport(o.Getenv("AWS_CA_BUNDLE"))
+	if err != nil {
+		return nil, err
+	}
+	source, err := o.credentials(transport)
+	if err != nil {
+		return nil, err
+	}
+	return func() (credentials.Value, error) { return source.GetWithContext(nil) }, nil
+}
+
 func (o *S3Options) credentials(transport http.RoundTripper) (*credentials.Credentials, error) {
 	auth := cmp.Or(o.Auth, AuthStatic)
 	if auth != AuthStatic && o.CredentialsFile != "" {
@@ -53,7 +69,7 @@ func (o *S3Options) staticKeys() (staticKeys, error) {
 	}
 	if file == "" {
 		if keys.id == "" || keys.secret == "" {
-			return keys, errors.New("no S3 credentials: pass --s3-credentials FILE, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY")
+			return keys, fmt.Errorf("%w: pass --s3-credentials FILE, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", ErrNoCredentials)
 		}
 		return keys, nil
 	}
