@@ -92,7 +92,7 @@ func TestVerifyReportsWhatACLsHide(t *testing.T) {
 	inSource("acl add --user CN=other --operation read --topic secret --topic private*")
 	m.sourceFlags = "--from-config " + e2e.SecretFile(t, "bootstrap.servers="+source.BootstrapOf("login")[0]+
 		"\nsecurity.protocol=SASL_PLAINTEXT\nsasl.mechanism=SCRAM-SHA-512\nsasl.username=CN=reader\nsasl.password=a password\n")
-	require.Contains(t, m.exits(0, "create", "--acls none"), "topic secret: the source's ACLs name it")
+	require.Contains(t, m.exits(0, "create", "--acls none --topics t|secret|private-.+"), "topic secret: the source's ACLs name it")
 	m.run("")
 	m.awaitCaughtUp("t")
 	m.exits(8, "verify", "")

@@ -19,6 +19,13 @@ import (
 
 // sourceACLs returns all ACLs of the source; none if it has no authorizer.
 func (l *Link) sourceACLs(ctx context.Context) ([]access.Rule, error) {
+	versions, err := l.Source.Versions(ctx)
+	if err != nil {
+		return nil, err
+	}
+	if !versions.Supports(kmsg.DescribeACLs) {
+		return nil, fmt.Errorf("it has no DescribeAcls: %w", kerr.UnsupportedVersion)
+	}
 	acls, err := l.Source.AccessRules(ctx, client.AnyRule())
 	if errors.Is(err, kerr.SecurityDisabled) {
 		return nil, nil
@@ -26,7 +33,8 @@ func (l *Link) sourceACLs(ctx context.Context) ([]access.Rule, error) {
 	return acls, err
 }
 
-// hiddenTopics returns the selected names in topic ACLs of a pattern type that this user cannot describe.
+// hiddenTopics returns the names in topic ACLs of a pattern type that this user cannot describe. It leaves out literal ones that are not
+// selected; any prefix may cover a selected topic.
 func (l *Link) hiddenTopics(ctx context.Context, acls []access.Rule, pattern kmsg.ACLResourcePatternType) ([]string, error) {
 	selects, err := l.selector()
 	if err != nil {
@@ -35,7 +43,8 @@ func (l *Link) hiddenTopics(ctx context.Context, acls []access.Rule, pattern kms
 	names := map[string]bool{}
 	for _, acl := range acls {
 		named := acl.Kind == kmsg.ACLResourceTypeTopic && acl.Pattern == pattern && acl.Name != access.AnyName
-		if named && selects(acl.Name) && !logcopy.BrokerTopic(acl.Name) {
+		relevant := pattern == kmsg.ACLResourcePatternTypePrefixed || selects(acl.Name)
+		if named && relevant && !logcopy.BrokerTopic(acl.Name) {
 			names[acl.Name] = true
 		}
 	}
@@ -44,10 +53,10 @@ func (l *Link) hiddenTopics(ctx context.Context, acls []access.Rule, pattern kms
 
 const hiddenDetail = "the source's ACLs name it, but this user cannot describe it: grant that, or use --exclude"
 
-// namedHiddenTopics returns the selected topics that the source's ACLs name and hide; none if the ACLs are hidden too.
+// namedHiddenTopics returns the selected topics that the source's ACLs name and hide; none if it refuses to list its ACLs.
 func (l *Link) namedHiddenTopics(ctx context.Context) ([]string, error) {
 	acls, err := l.sourceACLs(ctx)
-	if errors.Is(err, kerr.ClusterAuthorizationFailed) {
+	if errors.As(err, new(*kerr.Error)) {
 		return nil, nil
 	}
 	if err != nil {
@@ -98,9 +107,11 @@ func (v *inventory) addACLs(ctx context.Context, source []access.Rule, selects f
 		if namesTopic {
 			local.Name = cmp.Or(names[acl.Name], acl.Name)
 		}
-		switch {
+		switch uncovered := uncoveredByRename(acl, names, have); {
 		case !wanted:
 			v.add("acl", acl.String(), VerdictLeftOut, "by --acls none")
+		case uncovered != "":
+			v.add("acl", acl.String(), VerdictDifferent, "it does not cover the renamed topic %s: add it there with cordwood acl add", uncovered)
 		case allIn([]access.Rule{local}, have):
 			v.add("acl", acl.String(), VerdictEqual, "")
 		case namesTopic && !selects(acl.Name):
@@ -109,6 +120,22 @@ func (v *inventory) addACLs(ctx context.Context, source []access.Rule, selects f
 			v.add("acl", acl.String(), VerdictDifferent, "it is missing here: add it with cordwood acl add, or use --acls all before the promotion")
 		}
 	}
+}
+
+// uncoveredByRename returns a topic that was renamed out of the prefix of an ACL and has no literal copy of it, or "".
+func uncoveredByRename(acl access.Rule, localNames map[string]string, sorted []access.Rule) string {
+	if acl.Kind != kmsg.ACLResourceTypeTopic || acl.Pattern != kmsg.ACLResourcePatternTypePrefixed {
+		return ""
+	}
+	for _, source := range slices.Sorted(maps.Keys(localNames)) {
+		literal := acl
+		literal.Name, literal.Pattern = localNames[source], kmsg.ACLResourcePatternTypeLiteral
+		leftPrefix := strings.HasPrefix(source, acl.Name) && !strings.HasPrefix(literal.Name, acl.Name)
+		if leftPrefix && !allIn([]access.Rule{literal}, sorted) {
+			return literal.Name
+		}
+	}
+	return ""
 }
 
 // addUsers adds the source's SCRAM users, and the users that its ACLs name. No API lists those of PLAIN.

@@ -4,8 +4,10 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
+	"cordwood/fsm/access"
 )
 
 func TestVerdictsOnGroupOffsets(t *testing.T) {
@@ -34,6 +36,15 @@ func TestVerdictsOnGroupOffsets(t *testing.T) {
 			compare(logcopy.GroupOffset{Group: "g", Topic: "old", Offset: c.source})
 		require.Equal(t, c.want, got, name)
 	}
+}
+
+func TestPrefixedACLOfARenamedTopic(t *testing.T) {
+	acl := access.Rule{Principal: "User:a", Kind: kmsg.ACLResourceTypeTopic, Name: "pay", Pattern: kmsg.ACLResourcePatternTypePrefixed}
+	literal := acl
+	literal.Name, literal.Pattern = "money", kmsg.ACLResourcePatternTypeLiteral
+	names := map[string]string{"pay-in": "pay-new", "pay-out": "money", "log": "logs"}
+	require.Equal(t, "money", uncoveredByRename(acl, names, []access.Rule{acl}))
+	require.Empty(t, uncoveredByRename(acl, names, []access.Rule{literal}))
 }
 
 func TestLagIsADifferenceOnlyWithoutACopier(t *testing.T) {

@@ -33,6 +33,7 @@ type topic struct {
 
 	missingSince time.Time // from the source
 	uncomparedAt time.Time // when it last may have missed a tombstone; zero once a comparison has begun. See stale.go
+	converted    bool      // from message format v0 or v1
 }
 
 // partition is the copier's view of a partition. copier.mu guards all but the first three fields.
@@ -150,12 +151,12 @@ func (p *partition) fetched(f *logcopy.Fetched, began, now time.Time) (chunk log
 		p.syncedAt, p.goalAt = later(p.syncedAt, began), time.Time{}
 		return chunk, false
 	}
+	p.topic.converted = p.topic.converted || chunk.Converted
 	hasGap := chunk.Sparse || chunk.From > p.end
 	if hasGap {
 		p.topic.uncomparedAt = later(p.topic.uncomparedAt, now)
 	}
-	comparedLater := p.syncedAt.IsZero() && p.topic.deleteRetention < shortDeleteRetention // see stale.go
-	if hasGap && p.mayBeStale(now) && !comparedLater {
+	if hasGap && p.mayBeStale(now) {
 		p.halt(metadata.StopStale, f.HighWatermark,
 			"it has been behind for longer than the source's delete.retention.ms of %s, and the source has compacted offsets from %d on, "+
 				"so tombstones or transaction markers may be missing", p.topic.deleteRetention, p.end)

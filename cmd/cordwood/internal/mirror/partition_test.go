@@ -67,8 +67,6 @@ func TestOnlyCompactedDataAfterALongOutageIsStale(t *testing.T) {
 		"short outage":      {func(*partition) {}, true, time.Hour, false},
 		"nothing compacted": {func(*partition) {}, false, 2 * time.Hour, false},
 		"epoch markers":     {func(p *partition) { p.topic.compacted = false }, true, 2 * time.Hour, false},
-		"slow first copy":   {func(p *partition) { p.syncedAt = time.Time{} }, true, 0, true},
-		"compared later":    {func(p *partition) { p.syncedAt, p.topic.deleteRetention = time.Time{}, time.Second }, true, 0, false},
 		"nothing imported":  {func(p *partition) { p.end = 0 }, true, 2 * time.Hour, false},
 		"accepted":          {func(p *partition) { p.acceptedBelow = 11 }, true, 2 * time.Hour, false},
 	} {

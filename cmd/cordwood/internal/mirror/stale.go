@@ -13,18 +13,13 @@ import (
 
 // Kafka before 3.1, and every version for the message formats v0 and v1, may remove a tombstone or transaction marker in the first
 // compaction that reaches it. partition.mayBeStale says nothing about such a source, so its compacted topics are compared by key: by the
-// copier after it has crossed a gap, and again before a promotion. So is a topic with a short delete.retention.ms, which no first
-// copy could meet.
+// copier after it has crossed a gap, and again before a promotion.
 
-const (
-	// comparisonRetry is how long the copier waits after a comparison has failed.
-	comparisonRetry = time.Minute
-	// shortDeleteRetention is the delete.retention.ms below which a topic is compared.
-	shortDeleteRetention = time.Hour
-)
+// comparisonRetry is how long the copier waits after a comparison has failed.
+const comparisonRetry = time.Minute
 
-// compareCompacted compares those of the topics that need it.
-func (l *Link) compareCompacted(ctx context.Context, names []string, meter *logcopy.Meter) ([]*TopicComparison, error) {
+// compareLegacyCompacted compares those of the topics that have such a cleaner.
+func (l *Link) compareLegacyCompacted(ctx context.Context, names []string, meter *logcopy.Meter) ([]*TopicComparison, error) {
 	versions, err := l.Source.Versions(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("source: %w", err)
@@ -33,26 +28,29 @@ func (l *Link) compareCompacted(ctx context.Context, names []string, meter *logc
 	if err != nil {
 		return nil, fmt.Errorf("source: %w", err)
 	}
-	var selected []string
+	var legacy []string
 	for _, name := range names {
-		source := configs[l.State.Topics[name].Source]
-		if !source.Compacted() {
+		if !configs[l.State.Topics[name].Source].Compacted() {
 			continue
 		}
-		affected := versions.BeforeKafka31() || deleteRetentionOf(source.Values) < shortDeleteRetention
+		affected := versions.BeforeKafka31()
 		if !affected {
-			if affected, err = l.hasLegacyMessages(ctx, name); err != nil {
+			err := l.Source.Retry(ctx, func(ctx context.Context) (err error) {
+				affected, err = l.hasLegacyMessages(ctx, name)
+				return err
+			})
+			if err != nil {
 				return nil, fmt.Errorf("source: %w", err)
 			}
 		}
 		if affected {
-			selected = append(selected, name)
+			legacy = append(legacy, name)
 		}
 	}
-	if len(selected) == 0 {
+	if len(legacy) == 0 {
 		return nil, nil
 	}
-	return l.Verify(ctx, selected, concurrentRequests, meter)
+	return l.Verify(ctx, legacy, concurrentRequests, meter)
 }
 
 // hasLegacyMessages reports whether some partition of a topic's source begins in message format v0 or v1.
@@ -76,7 +74,7 @@ func (l *Link) hasLegacyMessages(ctx context.Context, name string) (bool, error)
 
 // checkCompacted refuses a promotion of topics that have missed a tombstone or marker.
 func (l *Link) checkCompacted(ctx context.Context, names []string, meter *logcopy.Meter) (warnings []string, err error) {
-	topics, err := l.compareCompacted(ctx, names, meter)
+	topics, err := l.compareLegacyCompacted(ctx, names, meter)
 	if err != nil {
 		return nil, err
 	}
@@ -125,7 +123,7 @@ func (c *copier) startComparison(ctx context.Context) {
 	link := *c.Link // the round replaces State
 	c.workers.Go(func() {
 		for name, t := range due {
-			results, err := link.compareCompacted(ctx, []string{name}, &logcopy.Meter{Rate: c.opt.Rate})
+			results, err := c.compare(ctx, &link, name, t)
 			if err = errors.Join(err, c.haltDiffering(t, results)); err != nil && ctx.Err() == nil {
 				c.opt.Log("%s could not be compared with its source: %v", name, err)
 				c.mu.Lock()
@@ -137,6 +135,18 @@ func (c *copier) startComparison(ctx context.Context) {
 		defer c.mu.Unlock()
 		c.comparing = false
 	})
+}
+
+// compare also covers a topic whose old messages the copier has seen, although the source may have none left.
+func (c *copier) compare(ctx context.Context, link *Link, name string, t *topic) ([]*TopicComparison, error) {
+	c.mu.Lock()
+	converted := t.converted
+	c.mu.Unlock()
+	meter := &logcopy.Meter{Rate: c.opt.Rate}
+	if converted {
+		return link.Verify(ctx, []string{name}, concurrentRequests, meter)
+	}
+	return link.compareLegacyCompacted(ctx, []string{name}, meter)
 }
 
 // haltDiffering stops the partitions that differ, unless an operator has accepted a loss there. It returns why others were not compared.

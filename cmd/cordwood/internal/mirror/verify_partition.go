@@ -10,6 +10,7 @@ import (
 
 	"cordwood/cmd/cordwood/internal/logcopy"
 	"cordwood/logstore/record"
+	"cordwood/transport/client"
 )
 
 // afterLeaderEpoch is where a batch continues after its base offset, length and leader epoch.
@@ -77,6 +78,9 @@ func (c *comparison) compareBounds(ctx context.Context) error {
 	if c.promoted { // it has its own retention
 		return c.findStranded(ctx)
 	}
+	if err := c.findMissedMarker(ctx); err != nil {
+		return err
+	}
 	below := comparison{PartitionComparison: &PartitionComparison{}, meter: c.meter}
 	for e, err := range below.scan(ctx, c.source, c.source.start, c.source.start+c.Below) {
 		if err != nil {
@@ -96,7 +100,28 @@ func (c *comparison) findStranded(ctx context.Context) error {
 		}
 		return differs("the source has records from offset %d on that were not copied before the promotion", e.offset)
 	}
+	if c.source.stable < c.source.end && c.target.end < c.source.end {
+		return fmt.Errorf("the source has offsets beyond the promotion, and a transaction that is open from offset %d on", c.source.stable)
+	}
 	return nil
+}
+
+// findMissedMarker looks for a transaction that has ended in the source, and is still open in a copy of all that the source had then.
+// The comparison by key ends where that transaction begins, so it cannot notice.
+func (c *comparison) findMissedMarker(ctx context.Context) error {
+	if !c.byKey || c.target.stable >= c.source.stable {
+		return nil
+	}
+	p := c.target.partition
+	ends, err := c.target.conn.AllOffsets(ctx, p.Topic, []int32{p.Number}, client.End)
+	if err != nil || ends[p.Number] < c.source.end {
+		return err
+	}
+	stable, err := c.target.conn.WithStableOffsets().AllOffsets(ctx, p.Topic, []int32{p.Number}, client.End)
+	if open := stable[p.Number]; err == nil && c.source.start <= open && open < c.source.stable {
+		return differs("the transaction that began at offset %d has ended in the source, but its marker is missing in the target", open)
+	}
+	return err
 }
 
 func (c *comparison) compareBatches(ctx context.Context) error {

@@ -159,6 +159,20 @@ func TestVerifyKeys(t *testing.T) {
 			endTarget(kgo.TryAbort)
 			w.expect(`different [0,6) key "a" has a value at offset 4 in the source and a value at offset 1 in the target; differing keys: 1`)
 		},
+		"a marker that the target lacks": func(w *verifyWorld) {
+			w.source.begin("a=1")(kgo.TryAbort)
+			w.target.begin("a=1")
+			w.expect("equal [0,1) lag 2")
+			w.target.write("in=place-of-the-marker")
+			w.expect("different [0,1) lag 2, " +
+				"the transaction that began at offset 1 has ended in the source, but its marker is missing in the target")
+		},
+		"an open transaction that may hide stranded records": func(w *verifyWorld) {
+			w.promote()
+			w.target.write("a=local")
+			w.source.begin("b=1")
+			w.expect("failed [0,1) lag 1, the source has offsets beyond the promotion, and a transaction that is open from offset 1 on")
+		},
 		"keys that were replaced or deleted after promotion": func(w *verifyWorld) {
 			w.write("a=1 b=1 c=1")
 			w.promote()

@@ -16,8 +16,8 @@ const (
 )
 
 // retry repeats a call while the service is unavailable, so that its restart does not end a backup of hours. The library's own retries
-// last only seconds, and do not cover a response body. An endpoint that has never responded is probably wrong, and fails at once. An
-// attempt that stalls is abandoned, and the next one may stall for twice as long. ctx has the watchdog of the call.
+// last only seconds, and do not cover a response body. An endpoint that has never responded is probably wrong, and fails at once. The
+// first attempt that stalls is abandoned early; a later one gets all the time left. ctx has the watchdog of the call.
 func (s *s3) retry(ctx context.Context, call func(context.Context) error) error {
 	overall := watchdogOf(ctx)
 	stallLimit, backoff := overall.limit/4, firstBackoff
@@ -25,7 +25,7 @@ func (s *s3) retry(ctx context.Context, call func(context.Context) error) error 
 	for {
 		stalled, err := s.attempt(ctx, stallLimit, call)
 		if stalled {
-			stallLimit *= 2
+			stallLimit = overall.limit
 		}
 		retriable := errors.Is(err, ErrUnavailable) && (stalled || s.transport.responded.Load())
 		if !retriable || overall.left() < 2*maxBackoff { // the last error says more than a timeout
