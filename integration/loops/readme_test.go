@@ -63,10 +63,12 @@ func TestComposeGuides(t *testing.T) {
 			"CORDWOOD_PROFILE=", "MAKEFLAGS=-s --no-print-directory")
 		return cmd.CombinedOutput()
 	}
-	t.Cleanup(func() {
+	removeProject := func() {
 		out, err := shell("docker-compose -f docker-compose.yml -f configs/docker/compose.n4.yml down -v --timeout 1")
 		require.NoError(t, err, "%s", out)
-	})
+	}
+	removeProject() // a run that was killed has left its topics
+	t.Cleanup(removeProject)
 	for _, path := range []string{"README.md", "docs/start/acks.md", "docs/start/compose.md"} {
 		readPage(t, "../../"+path).run(t, map[string]func(string) string{
 			blockShell: func(command string) string {
