@@ -10,6 +10,7 @@ import (
 
 	"cordwood/fsm/metadata"
 	"cordwood/transport/client"
+	"cordwood/transport/dialect"
 )
 
 // operationView is the state of a balance or decommission.
@@ -127,7 +128,11 @@ func timeLeft(op *client.OperationStatus) string {
 	if op.SecondsLeft <= 0 {
 		return "-"
 	}
-	return (time.Duration(op.SecondsLeft) * time.Second).String()
+	left := (time.Duration(op.SecondsLeft) * time.Second).String()
+	if op.State == dialect.OperationPlanned { // only the throttle is known
+		return "at least " + left
+	}
+	return left
 }
 
 // operationProgress describes a running operation.
@@ -137,10 +142,10 @@ func operationProgress(op *client.OperationStatus) string {
 	switch {
 	case len(op.Stalls) > 0:
 		return line + "; waiting: " + op.Stalls[0]
-	case op.SecondsLeft > 0:
-		return line + ", about " + timeLeft(op) + " left"
 	case op.Done.Moves == op.Total.Moves:
 		return line + "; finishing"
+	case op.SecondsLeft > 0:
+		return line + ", about " + timeLeft(op) + " left for the moves"
 	}
 	return line
 }

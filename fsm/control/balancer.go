@@ -46,7 +46,7 @@ type run struct {
 	id         uint64
 	stalls     []string
 	copies     map[record.PartitionID]copyProgress
-	first      sample    // the first progress that this controller saw
+	first      sample    // since when the pace has been observed
 	replanAt   time.Time // no earlier attempt
 	obstacles  []string  // of the last attempt
 	emptySince time.Time // no move has been left since
@@ -68,9 +68,13 @@ func (b *Balancer) Next(image *metadata.Image, o Observations, now time.Time) me
 	}
 	b.stableSince = now
 	if b.run.id != op.ID {
-		b.run = run{id: op.ID, first: sample{at: now, done: doneOf(image, op, o.Usage)}}
+		b.run = run{id: op.ID}
 	}
 	r := &b.run
+	// The pace before a stall, or under another throttle, says nothing about the rest.
+	if r.first.at.IsZero() || len(r.stalls) > 0 || r.first.rate != op.Rate {
+		r.first = sample{at: now, done: doneOf(image, op, o.Usage), rate: op.Rate}
+	}
 	r.stalls = nil
 	active := slices.DeleteFunc(slices.Clone(op.Active), func(m metadata.PlannedMove) bool { return !image.Moving(&m) })
 	r.watchCopies(image, active, o.Usage, now)

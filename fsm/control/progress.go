@@ -12,14 +12,12 @@ import (
 const (
 	stallAfter = 30 * time.Second // without progress, if no cause is known
 	maxStalls  = 10               // reasons that are reported
-	// minObserved is how long the speed of an operation is observed before it counts for the estimate.
-	minObserved = 3 * time.Second
 )
 
 // Progress is the state of an operation, for display.
 type Progress struct {
 	Done, Total metadata.Tally // Done.Bytes includes partial copies
-	Left        time.Duration  // estimate; negative if unknown
+	Left        time.Duration  // estimate for the remaining moves; negative if unknown
 	Stalls      []string       // why moves, or the whole operation, wait
 }
 
@@ -27,6 +25,7 @@ type Progress struct {
 type sample struct {
 	at   time.Time
 	done metadata.Tally
+	rate int64 // the throttle
 }
 
 // copyProgress records when the added replicas of a move last changed their size.
@@ -114,24 +113,21 @@ func (b *Balancer) Progress(image *metadata.Image, usage Usage, now time.Time) P
 	if op.State != metadata.OperationRunning {
 		return p
 	}
-	p.Left = CopyTime(image, slices.Concat(op.Active, op.Pending), usage, op.Rate)
+	p.Left = -1
 	if b.run.id != op.ID {
 		return p
 	}
 	p.Stalls = slices.Clone(b.run.stalls)
-	// The throttle gives a lower bound. Slow disks, or many small moves, show in the speed so far.
-	elapsed, first := now.Sub(b.run.first.at), b.run.first.done
-	did, left := float64(p.Done.Bytes-first.Bytes), float64(p.Total.Bytes-p.Done.Bytes)
-	if left == 0 {
-		did, left = float64(p.Done.Moves-first.Moves), float64(p.Total.Moves-p.Done.Moves)
-	}
-	if elapsed >= minObserved && did > 0 {
-		p.Left = max(p.Left, seconds(elapsed.Seconds()*left/did))
-	}
-	if len(p.Stalls) > 0 {
-		p.Left = -1
+	if first := b.run.first; len(p.Stalls) == 0 && first.rate == op.Rate {
+		observed := pace{elapsed: now.Sub(first.at), did: difference(p.Done, first.done), rate: op.Rate}
+		throttled := CopyTime(image, slices.Concat(op.Active, op.Pending), usage, op.Rate)
+		p.Left = observed.timeFor(difference(p.Total, p.Done), throttled)
 	}
 	return p
+}
+
+func difference(a, b metadata.Tally) metadata.Tally {
+	return metadata.Tally{Moves: a.Moves - b.Moves, Bytes: a.Bytes - b.Bytes}
 }
 
 // CopyTime returns how long the busiest node needs for its part of the moves at a rate. It is negative without a rate.

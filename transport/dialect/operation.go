@@ -45,7 +45,7 @@ type OperationStatus struct {
 	Done        metadata.Tally          `json:"done"`
 	Total       metadata.Tally          `json:"total"`
 	Skipped     int                     `json:"skipped"`
-	SecondsLeft int64                   `json:"secondsLeft"` // an estimate; -1 unknown
+	SecondsLeft int64                   `json:"secondsLeft"` // an estimate, in a dry run a lower bound; -1 unknown
 	Stalls      []string                `json:"stalls,omitempty"`
 	Moves       []Move                  `json:"moves,omitempty"` // in progress; in a dry run, all
 	Nodes       []NodeChange            `json:"nodes,omitempty"` // in a dry run
