@@ -16,39 +16,6 @@ func newGroupCommand(a *app) *cobra.Command {
 		newGroupList(a), newGroupDescribe(a), newGroupWhy(a), newGroupReset(a), newGroupSet(a), newGroupDelete(a))
 }
 
-type groupListView struct {
-	APIVersion string               `json:"apiVersion"`
-	Groups     []client.ListedGroup `json:"groups"`
-}
-
-func (v *groupListView) table(w io.Writer, _ bool) {
-	fmt.Fprintln(w, "GROUP\tSTATE\tTYPE\tPROTOCOL\tCOORDINATOR")
-	for _, g := range v.Groups {
-		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\n", g.Name, g.State, dash(g.Type), dash(g.ProtocolType), g.Coordinator)
-	}
-}
-
-func (v *groupListView) names() []string {
-	var out []string
-	for _, g := range v.Groups {
-		out = append(out, g.Name)
-	}
-	return out
-}
-
-func newGroupList(a *app) *cobra.Command {
-	return &cobra.Command{Use: "list", Aliases: []string{"ls"}, Short: "List the consumer groups", Args: takes(0, 0, "no arguments"),
-		RunE: func(cmd *cobra.Command, _ []string) error {
-			return a.showResult(cmd.Context(), &groupListView{}, func(ctx context.Context, c *client.Client) (view, error) {
-				groups, err := c.Groups(ctx)
-				if err != nil {
-					return nil, err
-				}
-				return &groupListView{apiVersion, groups}, nil
-			})
-		}}
-}
-
 // groupDone is the outcome for one group that was to be deleted.
 type groupDone struct {
 	Name    string `json:"name"`
@@ -112,6 +79,6 @@ func newGroupDelete(a *app) *cobra.Command {
 func (a *app) completeGroups(cmd *cobra.Command, _ []string, _ string) ([]string, cobra.ShellCompDirective) {
 	return a.complete(cmd.Context(), func(ctx context.Context, c *client.Client) ([]string, error) {
 		groups, err := c.Groups(ctx)
-		return (&groupListView{Groups: groups}).names(), err
+		return newGroupListView(groups).names(), err
 	})
 }

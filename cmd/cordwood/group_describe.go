@@ -61,6 +61,9 @@ func writeGroup(w io.Writer, g *client.Group, wide bool, now time.Time) {
 		}
 		fmt.Fprintln(w)
 	}
+	if omitted := g.LagOmits(); omitted != "" {
+		fmt.Fprintf(w, "The total lag is partial: it leaves out %s.\n", omitted)
+	}
 	writeExpiry(w, g, now)
 }
 
@@ -143,6 +146,9 @@ func newGroupDescribe(a *app) *cobra.Command {
   END        last stable offset
   LAG        records between them; 0 when only control records follow
   LAG TIME   age of the next unread record
+
+A partition without a committed offset has no LAG, because auto.offset.reset decides where the members start. The line
+below the table counts its records. LAG counts offsets: after compaction or transactions there may be fewer records.
 
 The offsets of a group without members expire after groups.offsets_retention, 7 days by default. The command
 warns two days before; -o wide shows when.`,

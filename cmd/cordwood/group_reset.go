@@ -40,13 +40,20 @@ func (v *resetView) names() []string { return []string{v.Group} }
 // summary describes how many records a reset replays and skips.
 func (v *resetView) summary() string {
 	var again, skipped int64
+	uncounted := 0
 	for _, p := range v.Partitions {
 		if p.From >= 0 {
 			again, skipped = again+max(0, p.From-p.To), skipped+max(0, p.To-p.From)
+		} else {
+			uncounted++
 		}
 	}
-	return fmt.Sprintf("resetting group %s in %s (%s to be read again, %d to be skipped)",
-		v.Group, count(len(v.Partitions), "partition"), count(int(again), "record"), skipped)
+	partial := ""
+	if uncounted > 0 {
+		partial = fmt.Sprintf(", not counting %s without a committed offset", count(uncounted, "partition"))
+	}
+	return fmt.Sprintf("resetting group %s in %s (%s to be read again, %d to be skipped%s)",
+		v.Group, count(len(v.Partitions), "partition"), count(int(again), "record"), skipped, partial)
 }
 
 // resetOptions are the flags of group reset.

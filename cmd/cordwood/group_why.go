@@ -28,7 +28,11 @@ func (v *whyView) table(w io.Writer, _ bool) {
 		}
 	}
 	if len(v.Still) > 0 {
-		fmt.Fprintln(w, "\nSTALLED\tLAG\tSINCE\tMEMBER\tLAST HEARTBEAT")
+		heading := "STALLED"
+		if v.Verdict == client.GroupUnclear {
+			heading = "WAITING"
+		}
+		fmt.Fprintln(w, "\n"+heading+"\tLAG\tSINCE\tMEMBER\tLAST HEARTBEAT")
 		for _, s := range v.Still {
 			who, seen := "-", "-"
 			if s.Member.Member != "" {
@@ -69,7 +73,10 @@ func newGroupWhy(a *app) *cobra.Command {
 
 The first line is the verdict. It is followed by the members that a rebalance is waiting for, the stalled
 partitions, the transactions that it waits for, and the last ten rebalances. The group coordinator keeps
-rebalances in memory: when another node takes over, the history starts over.`,
+rebalances in memory: when another node takes over, the history starts over.
+
+Unread records include those of partitions without a committed offset. A member that is working off a backlog in one
+partition is not stalled in its others. One that sends heartbeats and commits nothing counts as stalled after a minute.`,
 		Example:           "  cordwood group why billing\n  cordwood group why billing --watch",
 		Args:              takes(1, 1, "a group name"),
 		ValidArgsFunction: a.completeGroups,

@@ -7,7 +7,6 @@ import (
 	"maps"
 	"slices"
 	"strings"
-	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -40,6 +39,9 @@ type Group struct {
 	LagSeconds float64          `json:"lagSeconds"` // maximum over all partitions; -1: unknown
 	Members    []GroupMember    `json:"members"`
 	Partitions []GroupPartition `json:"partitions"` // of all topics that the group has read or is reading, by topic and number
+
+	// Uncommitted is the sum over the partitions. Lag does not include it.
+	Uncommitted int64 `json:"uncommitted,omitempty"`
 }
 
 // GroupMember is a member of a consumer group.
@@ -66,6 +68,9 @@ type GroupPartition struct {
 	Moved      int64   `json:"moved,omitempty"`   // when this offset was committed first, milliseconds since 1970; absent: unknown
 	Expires    int64   `json:"expires,omitempty"` // when the committed offset expires, milliseconds since 1970; absent: never
 	Member     string  `json:"member"`            // id of the assigned member; empty: unassigned
+
+	// Uncommitted counts all records of a partition without a committed offset. They are unread, unless the members start at the end.
+	Uncommitted int64 `json:"uncommitted,omitempty"`
 }
 
 // NoGroupError reports a consumer group that does not exist. It is kerr.GroupIDNotFound for errors.Is.
@@ -352,50 +357,6 @@ func (c *Client) fillCommitted(ctx context.Context, groups []Group) error {
 				}
 			}
 		}
-	}
-	return nil
-}
-
-// fillLag computes the lag per partition, member and group.
-func (c *Client) fillLag(ctx context.Context, g *Group) error {
-	if len(g.Partitions) == 0 {
-		return nil
-	}
-	readTo := map[TopicPartition]int64{}
-	for _, p := range g.Partitions {
-		readTo[TopicPartition{p.Topic, p.Partition}] = p.Committed
-	}
-	unread, err := c.Unread(ctx, readTo)
-	if ctx.Err() != nil {
-		return ctx.Err()
-	}
-	now, unknown := time.Now(), 0
-	for i := range g.Partitions {
-		p := &g.Partitions[i]
-		u, ok := unread[TopicPartition{p.Topic, p.Partition}]
-		if !ok {
-			unknown++
-			continue
-		}
-		p.LogEnd = u.End
-		if p.Committed < 0 {
-			continue // the start offset depends on the members' auto.offset.reset
-		}
-		p.Lag = u.Records()
-		switch {
-		case p.Lag == 0:
-			p.LagSeconds = 0
-		case !u.Since.IsZero():
-			p.LagSeconds = max(0, now.Sub(u.Since).Seconds())
-		}
-		g.Lag = max(g.Lag, 0) + p.Lag
-		g.LagSeconds = max(g.LagSeconds, p.LagSeconds)
-		if i := slices.IndexFunc(g.Members, func(m GroupMember) bool { return m.ID == p.Member }); i >= 0 {
-			g.Members[i].Lag = max(g.Members[i].Lag, 0) + p.Lag
-		}
-	}
-	if unknown > 0 {
-		c.gap(err, "the lag of group %s is unknown in %d of %d partitions", g.Name, unknown, len(g.Partitions))
 	}
 	return nil
 }

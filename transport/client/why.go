@@ -19,7 +19,7 @@ const (
 	GroupMoves      = "moves"      // making progress, or without lag
 	GroupRebalances = "rebalances" // a rebalance is in progress, or they are frequent
 	GroupStuck      = "stuck"      // a partition has lag and its offset does not advance
-	GroupUnclear    = "unclear"    // its lag is unknown: it has committed nothing, or its partitions are offline or hidden
+	GroupUnclear    = "unclear"    // its lag is unknown, or it is too early to tell a stalled member from a slow one
 )
 
 // Why is the diagnosis of a group's progress. Times are the coordinator's, in milliseconds since 1970.
@@ -36,6 +36,12 @@ type Why struct {
 	Rebalances  []group.Rebalance `json:"rebalances"` // newest first
 
 	Blockers []Blocker `json:"blockers,omitempty"` // of partitions that the group has read up to the last stable offset, oldest first
+
+	// Unread counts the records after the committed offsets, and all records of partitions without one. Uncommitted is the second part,
+	// which members that start at the end never read. Partial means that some partitions could not be counted.
+	Unread      int64 `json:"unread"`
+	Uncommitted int64 `json:"uncommitted"`
+	Partial     bool  `json:"partial"`
 }
 
 // Stall lists the partitions of one member, or unassigned ones, whose offsets do not advance.
@@ -62,6 +68,8 @@ const (
 const (
 	// commitTimeout is how long a reader may take to commit what it has read: most clients do so every 5 s.
 	commitTimeout = 10 * time.Second
+	// batchTimeout is how long a member that sends heartbeats may be taken to be working on the records of one poll.
+	batchTimeout = time.Minute
 	// heartbeatTimeout is how long a member may miss heartbeats before it is reported. Heartbeats come every 3 to 5 s.
 	heartbeatTimeout = 6 * time.Second
 	// stormThreshold rebalances within stormWindow count as a rebalance storm.
@@ -90,6 +98,7 @@ func (c *Client) WhyGroup(ctx context.Context, name string) (*Why, error) {
 	if err := c.fillUncommitted(ctx, w); err != nil {
 		return nil, err
 	}
+	c.fillSlowMembers(ctx, w)
 	c.fillTransactions(ctx, w)
 	return w.evaluate(), nil
 }
@@ -123,7 +132,9 @@ type groupDiagnosis struct {
 	history group.History
 	// uncommitted holds the assigned partitions without a committed offset that have received records since the last rebalance.
 	uncommitted map[TopicPartition]Unread
-	moving      int // partitions that have lag and make progress
+	moving      int // partitions that have lag and make progress, or wait for their turn
+	// slow holds the time of the last commit of each member that is working off a backlog.
+	slow map[string]int64
 
 	blockers []Blocker
 	pending  map[TopicPartition]bool // offsets committed by an open transaction
@@ -173,7 +184,8 @@ func (w *groupDiagnosis) evaluate() *Why {
 	out := &Why{
 		Group: w.Name, State: w.history.State, Coordinator: w.Coordinator, Since: w.history.Since, Now: w.history.Now,
 		Waits: append([]group.Delay{}, w.history.Awaits...), Still: w.stalls(), Rebalances: append([]group.Rebalance{}, w.history.Past...),
-		Blockers: w.blockers,
+		Blockers: w.blockers, Unread: max(0, w.Lag) + w.Uncommitted, Uncommitted: w.Uncommitted,
+		Partial: slices.ContainsFunc(w.Partitions, func(p GroupPartition) bool { return p.LogEnd < 0 }),
 	}
 	out.Verdict, out.Answer = w.summarize(out)
 	return out
@@ -184,10 +196,10 @@ func (w *groupDiagnosis) stalled(p *GroupPartition) (since, unread int64, stalls
 	moved, waits := p.Moved, time.Duration(p.LagSeconds*float64(time.Second))
 	if unread = p.Lag; p.Committed < 0 {
 		u, found := w.uncommitted[TopicPartition{p.Topic, p.Partition}]
-		if !found {
+		if !found || u.Records() == 0 {
 			return 0, 0, false
 		}
-		moved, unread = w.stableSince(), u.Records()
+		moved, unread = w.stableSince(), max(p.Uncommitted, u.Records())
 		if waits = -1; !u.Since.IsZero() {
 			waits = time.Since(u.Since)
 		}
@@ -195,7 +207,8 @@ func (w *groupDiagnosis) stalled(p *GroupPartition) (since, unread int64, stalls
 	if unread <= 0 {
 		return 0, 0, false
 	}
-	if since = moved; waits >= 0 {
+	since = max(moved, w.slow[p.Member])
+	if waits >= 0 {
 		since = max(since, w.history.Now-waits.Milliseconds())
 	}
 	return since, unread, w.history.Now-since > commitTimeout.Milliseconds()
@@ -211,7 +224,7 @@ func (w *groupDiagnosis) stalls() []Stall {
 		if p.LogEnd < 0 {
 			since, unread = w.history.Now, -1
 		} else if !stalled {
-			if unread > 0 {
+			if unread > 0 || p.Uncommitted > 0 && w.slow[p.Member] > 0 {
 				w.moving++
 			}
 			continue

@@ -29,20 +29,47 @@ func (w *groupDiagnosis) summarize(y *Why) (verdict, sentence string) {
 				n, HowLong(stormWindow), Causes(y.Rebalances[0].Causes))
 		}
 		return say(GroupMoves, "is about to resume: %s", w.recent(y))
+	case stuck && blocked == "" && mayBeInBatch(y):
+		s := &y.Still[0]
+		return say(GroupUnclear, "may be slow or stalled: %s sends heartbeats, and has committed nothing in %s for %s; %s",
+			Name(s.Member), s.where(), HowLong(millis(y.Now-s.Since)), w.unreadText(y))
 	case stuck:
 		return say(GroupStuck, "%s: %s", w.where(y), stallReason(&y.Still[0]))
 	case blocked != "":
 		return say(blocked, "waits for a transaction: %s", blocker)
 	case w.Lag < 0 && slices.ContainsFunc(w.Partitions, func(p GroupPartition) bool { return p.LogEnd > 0 }):
-		return say(GroupUnclear, "has committed nothing yet: its members read without committing, or wait for new records")
+		return say(GroupUnclear, "has committed nothing yet: its members read without committing, or wait for new records; "+
+			"its partitions hold %s", plural(w.Uncommitted, "record", "records"))
 	case len(w.Partitions) == 0:
 		return say(GroupUnclear, "has no offsets or assignments in topics that you may describe")
-	case w.Lag <= 0:
+	case y.Unread == 0 && !y.Partial:
 		return say(GroupMoves, "is consuming: it has no lag")
 	case len(y.Still) > 0:
 		return say(GroupMoves, "is consuming, but no member reads %s any more", y.Still[0].where())
+	case w.Uncommitted > 0:
+		return say(GroupMoves, "is consuming: %s", w.unreadText(y))
 	}
-	return say(GroupMoves, "is consuming: %s unread, and its members are making progress", plural(w.Lag, "record is", "records are"))
+	return say(GroupMoves, "is consuming: %s, and its members are making progress", w.unreadText(y))
+}
+
+// mayBeInBatch reports whether every stall may be a slow member that has not finished the records of its last poll.
+func mayBeInBatch(y *Why) bool {
+	return !slices.ContainsFunc(y.Still, func(s Stall) bool {
+		young := s.Why == StillBusy && millis(y.Now-s.Since) < batchTimeout
+		return !young && s.Why != StillNobody
+	})
+}
+
+// unreadText gives the total of unread records, with what is uncertain about it.
+func (w *groupDiagnosis) unreadText(y *Why) string {
+	text := plural(y.Unread, "record is", "records are") + " unread"
+	if y.Partial {
+		text += " in the partitions whose leaders respond"
+	}
+	if y.Uncommitted > 0 {
+		text += fmt.Sprintf(", %d of them in %s (unless it starts at the end there)", y.Uncommitted, w.uncommittedPartitions())
+	}
+	return text
 }
 
 // summarizeEmpty is summarize for a group without members.
@@ -52,10 +79,12 @@ func (w *groupDiagnosis) summarizeEmpty(y *Why) (verdict, sentence string) {
 		last = fmt.Sprintf("; %s ago %s", HowLong(millis(y.Now-y.Rebalances[0].Ended)), Causes(y.Rebalances[0].Causes))
 	}
 	if w.Lag > 0 {
-		return GroupStuck, fmt.Sprintf("%s is stalled: it has no members, and %s unread%s", w.Name,
-			plural(w.Lag, "record is", "records are"), last)
+		return GroupStuck, fmt.Sprintf("%s is stalled: it has no members, and %s%s", w.Name, w.unreadText(y), last)
 	}
-	if w.Lag < 0 || slices.ContainsFunc(w.Partitions, func(p GroupPartition) bool { return p.LogEnd < 0 }) {
+	if w.Uncommitted > 0 {
+		return GroupUnclear, fmt.Sprintf("%s has no members, and %s%s", w.Name, w.unreadText(y), last)
+	}
+	if w.Lag < 0 || y.Partial {
 		return GroupUnclear, fmt.Sprintf("%s has no members, and its lag is unknown%s", w.Name, last)
 	}
 	return GroupMoves, fmt.Sprintf("%s has no members, and has left nothing unread%s", w.Name, last)

@@ -71,8 +71,18 @@ func TestWhyRespondsInASentence(t *testing.T) {
 			w.Partitions[0].Committed, w.Partitions[0].Lag, w.Lag = -1, -1, -1
 			w.uncommitted = map[TopicPartition]Unread{{"orders", 0}: {End: 9, Next: 4}}
 		}, "is stalled: " + busy, 1},
-		{"nothing was committed", func(w *groupDiagnosis) { w.Partitions[0].Committed, w.Partitions[0].Lag, w.Lag = -1, -1, -1 },
-			"has committed nothing yet: its members read without committing, or wait for new records", 0},
+		{"nothing was committed", func(w *groupDiagnosis) {
+			w.Partitions[0].Committed, w.Partitions[0].Lag, w.Lag = -1, -1, -1
+			w.Partitions[0].Uncommitted, w.Uncommitted = 10, 10
+		}, "has committed nothing yet: its members read without committing, or wait for new records; its partitions hold 10 records", 0},
+		{"a member may be in a long batch", func(w *groupDiagnosis) { w.Partitions[0].Moved = before(30) },
+			"may be slow or stalled: app-1 (10.0.0.7) sends heartbeats, and has committed nothing in orders/0 for 30 s; 9 records are unread", 1},
+		{"a member works off another partition", func(w *groupDiagnosis) { w.slow = map[string]int64{"m1": before(2)} },
+			"is consuming: 9 records are unread, and its members are making progress", 0},
+		{"no members, and a leader is gone", func(w *groupDiagnosis) {
+			w.Members, w.Partitions[0].Member = nil, ""
+			w.Partitions = append(w.Partitions, GroupPartition{Topic: "orders", Partition: 1, Committed: 1, LogEnd: -1, Lag: -1})
+		}, "is stalled: it has no members, and 9 records are unread in the partitions whose leaders respond", 2},
 		{"partitions went to others", func(w *groupDiagnosis) { w.history.Past = []group.Rebalance{past(5, 4, "a member fell silent", blue)} },
 			"is about to resume: its members have had their partitions for 4 s, after app-2 (10.0.0.8, instance blue) fell silent", 1},
 		{"the coordinator moved", func(w *groupDiagnosis) { w.history.Since = before(3) },
