@@ -80,7 +80,11 @@ Set them with ` + "`cordwood topic create -c KEY=VALUE`" + ` or ` + "`cordwood t
 |---|---|---|
 `)
 	for _, s := range metadata.Settings() {
-		fmt.Fprintf(&b, "| `%s` | %s | %s |\n", s.Name, code(s.Default), cell(s.Documentation()))
+		value := code(s.Default)
+		if s.Name == metadata.SettingMinISR { // derived from the replication factor; s.Default is Kafka's
+			value = "a majority: 2 of 3"
+		}
+		_, _ = fmt.Fprintf(&b, "| `%s` | %s | %s |\n", s.Name, value, cell(s.Documentation()))
 	}
 	b.WriteString("\nNext: [what each acknowledgement means](../guarantees.md).\n")
 	return b.String()

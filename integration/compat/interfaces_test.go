@@ -115,10 +115,12 @@ func TestSettingsAndMetrics(t *testing.T) {
 	require.NoError(t, err)
 	page := func(name string) string { return read(t, dir, name) }
 	const key = "^\\| `([^`]+)` \\| "
+	// The released pages misprinted this default. The data.txt of each release shows that it was a majority.
+	corrected := strings.NewReplacer("topic min.insync.replicas `1`", "topic min.insync.replicas a majority: 2 of 3")
 	requireKept(t, "settings", slices.Concat(
 		matches(t, page("settings.md"), key+`([^|]*)`, "node $1 $2"),
 		matches(t, page("topic-settings.md"), key+`([^|]*)`, "topic $1 $2"),
-	), nil)
+	), corrected.Replace)
 	requireKept(t, "metrics", matches(t, page("metrics.md"), key+`(\w+) \| ([^|]*)`, "$1 $2 $3"), nil)
 }
 
