@@ -61,7 +61,7 @@ func TestDocsNameOnlyWhatExists(t *testing.T) {
 				t.Errorf("%s names `make %s`, which does not exist", page, m[1])
 			}
 		}
-		if page == "docs/guarantees.md" {
+		if page == "docs/develop/coverage.md" {
 			for _, m := range scenario.FindAllStringSubmatch(string(text), -1) {
 				if !strings.Contains(code, "\nfunc TestS"+m[1]+"_") {
 					t.Errorf("%s names the scenario S%s, which does not exist", page, m[1])

@@ -33,5 +33,5 @@
 //   - No follower progress survives a leader epoch: a new epoch makes a new Leader.
 //   - Never move the high watermark because of a response from the controller. Only applied metadata records count.
 //
-// docs/explain/ack-paths.md lists every check with the test that fails without it.
+// docs/develop/ack-paths.md lists every check with the test that fails without it.
 package partition

@@ -56,7 +56,7 @@ func runInNamespaces() error {
 		missing = errors.Join(missing, err)
 	}
 	if missing != nil {
-		return fmt.Errorf("cannot test the Helm chart (see docs/operate/kubernetes.md): %w", missing)
+		return fmt.Errorf("cannot test the Helm chart (see docs/develop/coverage.md): %w", missing)
 	}
 	dir, err := os.MkdirTemp("", "cordwood-helm-")
 	if err != nil {

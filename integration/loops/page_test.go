@@ -185,7 +185,8 @@ func TestTour(t *testing.T) {
 	brokers := strings.ReplaceAll(strings.TrimSpace(addresses), " ", "") // free ports where the usual ones are taken
 
 	const prompt = "\x1e"
-	shell := startInteractive(t, dir, []string{"CORDWOOD_BROKERS=" + brokers, "NO_COLOR=1"}, prompt, "bash")
+	env := []string{"PATH=" + filepath.Join(dir, "bin") + ":" + os.Getenv("PATH"), "CORDWOOD_BROKERS=" + brokers, "NO_COLOR=1"}
+	shell := startInteractive(t, dir, env, prompt, "bash")
 	readPage(t, "../../docs/start/tour.md").run(t, map[string]func(string) string{
 		blockShell: func(command string) string {
 			return shell.request("{ " + command + "\n}; printf '\\x1e'")
