@@ -132,9 +132,10 @@ func TestVerifyExitCodes(t *testing.T) {
 	f := clienttest.Start(t, "127.0.0.1:0")
 	log := f.Topic("t", 2).Partitions[1]
 	acked := filepath.Join(t.TempDir(), "acked")
-	if r := cordwood(t, f.Addr, "", "produce", "t", "--count", "20", "--acks", "1", "--rate", "50/s", "-p", "1", "--tag", "run", "--acked",
-		acked); r.code != 0 {
-		t.Fatal(r)
+	for _, tag := range []string{"a", "b", "c", "d"} { // each run writes at least one batch
+		if r := cordwood(t, f.Addr, "", "produce", "t", "--count", "5", "--acks", "1", "-p", "1", "--tag", tag, "--acked", acked); r.code != 0 {
+			t.Fatal(r)
+		}
 	}
 	verify := func(code int, want string) {
 		t.Helper()
@@ -144,9 +145,6 @@ func TestVerifyExitCodes(t *testing.T) {
 		}
 	}
 	verify(0, "verdict: ok")
-	if len(log.Batches) < 3 {
-		t.Fatalf("%d batches: too few to take some away", len(log.Batches))
-	}
 	whole := log.Batches
 	f.Change(func() { log.Start = whole[1].Base })
 	verify(0, fmt.Sprintf("expired %d", whole[1].Base))
