@@ -16,16 +16,19 @@ import (
 
 func newMirrorPromote(a *app) *cobra.Command {
 	var source sourceFlags
-	opt := mirror.PromoteOptions{Meter: new(logcopy.Meter)}
+	opt := mirror.PromoteOptions{Meter: new(logcopy.Meter), Holding: a.announceHold}
 	cmd := a.shaped(&cobra.Command{Use: "promote NAME [TOPIC...]", Short: "Make topics writable once everything has been copied",
 		Long: "Cut over: make the given topics writable, or all. Stop the source's clients first. It waits until both clusters hold the same " +
 			"records, no transaction is open and no group consumes the topics, copies the group offsets, and promotes all topics at once. " +
-			"Otherwise it exits with 7 and lists what is in the way.",
-		Example: "  cordwood mirror promote old\n  cordwood mirror promote old orders payments --dry-run",
-		Args:    takes(1, -1, "the name of a mirror, and optionally topics"),
+			"Otherwise it exits with 7 and lists what is in the way.\n\n" +
+			"With --hold, producers can move one at a time: they buffer their records here until the last has left the source.",
+		Example: "  cordwood mirror promote old\n  cordwood mirror promote old orders payments --dry-run\n" +
+			"  cordwood mirror promote old orders --hold 90s",
+		Args: takes(1, -1, "the name of a mirror, and optionally topics"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if opt.Topics = args[1:]; opt.Settle < 0 || opt.Wait < 0 {
-				return usage("--settle and --wait cannot be negative")
+			opt.Topics = args[1:]
+			if err := checkPromoteOptions(opt); err != nil {
+				return err
 			}
 			return a.showOnce(cmd.Context(), func(ctx context.Context) (view, error) {
 				return a.withLink(ctx, &source, args[0], func(l *mirror.Link) (view, error) {
@@ -41,8 +44,29 @@ func newMirrorPromote(a *app) *cobra.Command {
 		}}, &mirrorPromotedView{})
 	cmd.Flags().DurationVar(&opt.Settle, "settle", 10*time.Second, "How long the source must stay idle")
 	cmd.Flags().DurationVar(&opt.Wait, "wait", time.Minute, "Time limit for the copier to catch up and for groups to leave the source")
+	cmd.Flags().DurationVar(&opt.Hold, "hold", 0, "First make Produce retriable for this long, so that producers can move; extends --wait")
 	cmd.Flags().BoolVar(&opt.DryRun, "dry-run", false, "Only check, once")
 	return source.register(cmd)
+}
+
+func checkPromoteOptions(opt mirror.PromoteOptions) error {
+	switch {
+	case opt.Settle < 0 || opt.Wait < 0:
+		return usage("--settle and --wait cannot be negative")
+	case opt.Hold == 0:
+		return nil
+	case opt.DryRun:
+		return usage("--dry-run changes nothing, so it cannot be combined with --hold")
+	case opt.Hold < opt.Settle+time.Millisecond || opt.Hold > mirror.MaxHold:
+		return usage(fmt.Sprintf("--hold must be longer than --settle (%s), and at most %s", opt.Settle, mirror.MaxHold))
+	}
+	return nil
+}
+
+func (a *app) announceHold(until time.Time) {
+	a.note("warning: buffered records are lost with acks=0, with few retries, after the producer's delivery timeout, " +
+		"and if the hold expires; only idempotent producers keep their order")
+	a.note("holding until %s: move the producers now, and stop the consumers", until.Format(time.RFC3339))
 }
 
 type mirrorPromotedView struct {

@@ -115,6 +115,8 @@ func (s *State) dispatch(index uint64, cmd Command) Result {
 		return Result{Err: s.updateMirror(c)}
 	case *ResumeMirror:
 		return Result{Err: s.resumeMirror(c)}
+	case *HoldMirror:
+		return Result{Err: s.holdMirror(c)}
 	case *FinishChange:
 		return Result{Items: each(c.Items, s.finishChange)}
 	}

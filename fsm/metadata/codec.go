@@ -66,8 +66,10 @@ var commandKinds = map[Kind]struct {
 	KindCreateMirror:   {1, ImportLevel, func() Command { return new(CreateMirror) }},
 	KindDeleteMirror:   {1, ImportLevel, func() Command { return new(DeleteMirror) }},
 	KindClaimMirror:    {1, ImportLevel, func() Command { return new(ClaimMirror) }},
-	KindUpdateMirror:   {1, ImportLevel, func() Command { return new(UpdateMirror) }},
+	KindUpdateMirror:   {2, ImportLevel, func() Command { return new(UpdateMirror) }},
 	KindResumeMirror:   {1, ImportLevel, func() Command { return new(ResumeMirror) }},
+
+	KindHoldMirror: {1, PartialFailureLevel, func() Command { return new(HoldMirror) }},
 }
 
 // EncodeCommand writes a command for the raft log.
@@ -98,7 +100,7 @@ func writtenVersion(cmd Command) uint16 {
 		if level >= QuorumLevel {
 			return 2
 		}
-	case KindReassign, KindBeginOperation:
+	case KindReassign, KindBeginOperation, KindUpdateMirror:
 		if NeedsLevel(cmd) >= PartialFailureLevel {
 			return 2
 		}

@@ -106,6 +106,8 @@ func drawCommand(t *rapid.T, kind Kind) Command {
 		return drawn[ClaimMirror](t)
 	case KindUpdateMirror:
 		return drawn[UpdateMirror](t)
+	case KindHoldMirror:
+		return drawn[HoldMirror](t)
 	case KindResumeMirror:
 		return drawn[ResumeMirror](t)
 	}
@@ -194,7 +196,9 @@ func samples(level int32) []Command {
 	case AccessLevel:
 		return accessSamples()
 	case PartialFailureLevel:
-		return partialFailureSamples()
+		return append(partialFailureSamples(),
+			&HoldMirror{Name: "m", Topics: []string{"a", "b"}, Millis: 90_000, Time: 1000, Request: RequestID{0xab}},
+			&UpdateMirror{Name: "m", Epoch: 17, Time: 4000, Topics: []MirrorTopicUpdate{{ID: record.TopicID{1}, Source: "a", Compare: true}}})
 	case TransactionsLevel:
 		return nil
 	case OperationsLevel:

@@ -68,6 +68,9 @@ const (
 	KindClaimMirror    Kind = 38
 	KindUpdateMirror   Kind = 39
 	KindResumeMirror   Kind = 40
+
+	// Since metadata level 12.
+	KindHoldMirror Kind = 41
 )
 
 // RequestID makes a client's request idempotent: a retry gets the cached result. The cache is bounded. The zero value disables it.

@@ -37,6 +37,8 @@ type Import struct {
 	// Rule is the commit rule after promotion. Until then it is isr, because an epoch marker would take an offset of the source.
 	Rule       CommitRule `json:"rule,omitempty"`
 	PromotedAt int64      `json:"promotedAt,omitempty"` // Unix milliseconds
+	// HoldUntil is the deadline of the latest hold (mirror_hold.go), in Unix milliseconds. Since metadata level 12.
+	HoldUntil int64 `json:"holdUntil,omitempty"`
 }
 
 // ImportRef names an imported topic and its current import epoch, for a compare-and-set.

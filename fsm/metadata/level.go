@@ -37,7 +37,8 @@ const OperationsLevel int32 = 10
 // ImportLevel adds imported topics, which keep the offsets of another log, and mirrors.
 const ImportLevel int32 = 11
 
-// PartialFailureLevel adds the commands and configs that deal with nodes that work only in part, or are lost with their data.
+// PartialFailureLevel adds the commands and configs that deal with nodes that work only in part, or are lost with their data, and
+// holds and comparisons of mirrored topics.
 const PartialFailureLevel int32 = 12
 
 // NeedsLevel is the lowest finalised metadata level at which a command may be proposed: a node of a lower one could not apply it.
@@ -69,6 +70,11 @@ func NeedsLevel(cmd Command) int32 {
 	case *BeginOperation:
 		need = OperationsLevel
 		if len(c.Abandoned) > 0 {
+			need = PartialFailureLevel
+		}
+	case *UpdateMirror:
+		need = ImportLevel
+		if slices.ContainsFunc(c.Topics, func(u MirrorTopicUpdate) bool { return u.Compare }) {
 			need = PartialFailureLevel
 		}
 	default:

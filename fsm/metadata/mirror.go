@@ -54,6 +54,8 @@ type MirrorTopic struct {
 	ID       record.TopicID `json:"id"`
 	Source   string         `json:"source"`
 	SourceID record.TopicID `json:"sourceId"` // zero before Kafka 2.8
+	// Compare means that only a comparison with the source can show that no tombstone was missed. Since metadata level 12.
+	Compare bool `json:"compare,omitempty"`
 	// Promoted topics stay listed, also once deleted, so that they are not mirrored again.
 	Promoted   bool              `json:"promoted,omitempty"`
 	Partitions []MirrorPartition `json:"partitions"`

@@ -50,8 +50,9 @@ type UpdateMirror struct {
 // next ClaimMirror covers it.
 type MirrorTopicUpdate struct {
 	ID         record.TopicID          `json:"id"`
-	Source     string                  `json:"source,omitempty"` // only to add the topic, like SourceID
+	Source     string                  `json:"source,omitempty"` // only to add the topic, like SourceID and Compare
 	SourceID   record.TopicID          `json:"sourceId,omitzero"`
+	Compare    bool                    `json:"compare,omitempty"` // since metadata level 12
 	Partitions []MirrorPartitionUpdate `json:"partitions,omitempty"`
 }
 
@@ -154,6 +155,9 @@ func (s *State) updateMirror(c *UpdateMirror) error {
 	if err != nil {
 		return err
 	}
+	if err := s.head.CheckLevel(c); err != nil {
+		return err
+	}
 	if c.Epoch != m.Epoch {
 		return reject(ErrImportFenced, "another copier has taken over mirror %s", c.Name)
 	}
@@ -185,7 +189,7 @@ func (s *State) updateMirrorTopic(m *Mirror, u MirrorTopicUpdate) error {
 	}
 	mt := m.Topics[t.Name]
 	if mt == nil && u.Source != "" && t.Importing() && t.Import.Owner == MirrorOwner(m.Name) {
-		mt = (&MirrorTopic{ID: t.ID, Source: u.Source, SourceID: u.SourceID}).grown(len(t.Partitions))
+		mt = (&MirrorTopic{ID: t.ID, Source: u.Source, SourceID: u.SourceID, Compare: u.Compare}).grown(len(t.Partitions))
 	}
 	if mt == nil || mt.ID != t.ID {
 		return reject(ErrInvalidRequest, "topic %s does not belong to mirror %s", t.Name, m.Name)

@@ -60,7 +60,11 @@ type mirrorWorld struct{ *world }
 
 // newMirrorWorld mirrors topics of two partitions each.
 func newMirrorWorld(t *testing.T, topics ...string) mirrorWorld {
-	w := mirrorWorld{newWorldOf(t, ImportLevel, 1, 2, 3)}
+	return newMirrorWorldAt(t, ImportLevel, topics...)
+}
+
+func newMirrorWorldAt(t *testing.T, level int32, topics ...string) mirrorWorld {
+	w := mirrorWorld{newWorldOf(t, level, 1, 2, 3)}
 	require.NoError(t, w.do(&CreateMirror{Name: "m", Spec: MirrorSpec{ClusterID: "source"}, Time: 1000}))
 	require.NoError(t, w.do(&ClaimMirror{Name: "m", Time: 2000}))
 	for _, name := range topics {
@@ -254,6 +258,46 @@ func TestResumeMirror(t *testing.T) {
 		w.promote("a")
 		require.ErrorIs(t, w.do(&ResumeMirror{Name: "m", Topic: "a"}), ErrUnknownTopic)
 	}
+}
+
+func TestComparisonMarkNeedsItsLevel(t *testing.T) {
+	add := UpdateMirror{Topics: []MirrorTopicUpdate{{ID: topicID("a"), Source: "a", Compare: true}}}
+	w := newMirrorWorld(t)
+	w.create("a", topicID("a"), "m")
+	require.ErrorIs(t, w.update(add), ErrLevel)
+	w = newMirrorWorldAt(t, PartialFailureLevel)
+	w.create("a", topicID("a"), "m")
+	require.NoError(t, w.update(add))
+	require.NoError(t, w.update(UpdateMirror{Topics: []MirrorTopicUpdate{{ID: topicID("a")}}}))
+	require.True(t, w.mirror().Topics["a"].Compare)
+}
+
+func TestHoldMirror(t *testing.T) {
+	w := newMirrorWorld(t, "a", "b")
+	hold := func(millis int64, topics ...string) error {
+		return w.do(&HoldMirror{Name: "m", Topics: topics, Millis: millis, Time: 10_000})
+	}
+	state := func(name string, now int64) [2]bool {
+		i := w.s.Image().Topic(name).Import
+		return [2]bool{i.Held(now), i.RequiresSequenceZero(now)}
+	}
+	require.ErrorIs(t, hold(1000, "a"), ErrLevel)
+	w = newMirrorWorldAt(t, PartialFailureLevel, "a", "b")
+	require.ErrorIs(t, hold(0, "a"), ErrInvalidRequest)
+	require.ErrorIs(t, hold(MaxHoldMillis+1, "a"), ErrInvalidRequest)
+	require.ErrorIs(t, hold(1000, "a", "missing"), ErrUnknownTopic)
+
+	require.NoError(t, hold(90_000, "a"))
+	require.Equal(t, [2]bool{false, false}, state("b", 10_000))
+	require.Equal(t, [2]bool{true, true}, state("a", 99_999))
+	require.Equal(t, [2]bool{false, true}, state("a", 100_000))
+	require.Equal(t, [2]bool{false, false}, state("a", 100_000+holdDrainMillis))
+
+	a := w.s.Image().Topic("a")
+	require.NoError(t, w.do(&PromoteImports{Topics: []ImportRef{{a.ID, a.Partitions[0].ImportEpoch}}, Time: 20_000}))
+	require.Equal(t, [2]bool{false, true}, state("a", 19_999+holdDrainMillis))
+	require.Equal(t, [2]bool{false, false}, state("a", 20_000+holdDrainMillis))
+	require.ErrorIs(t, hold(1000, "a"), ErrUnknownTopic)
 }
 
 func TestMirrorForgetsDeletedTopicsUnlessPromoted(t *testing.T) {

@@ -27,7 +27,7 @@ type ProducePartition struct {
 	ID      record.PartitionID
 	Records []byte
 	Header  record.Header // parsed from Records, after any stamp of log append time
-	// FromZero requires a first sequence of 0 where the producer is unknown (transactional batches of Produce v12+).
+	// FromZero requires a first sequence of 0 where the producer is unknown (transactional batches of Produce v12+, and after a hold).
 	FromZero bool
 	// Guard is set on a verified transactional batch, which is acknowledged only once committed, whatever the request's acks.
 	Guard *TxnGuard

@@ -8,10 +8,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/fsm/metadata"
 	"cordwood/integration/harness"
 	"cordwood/integration/internal/e2e"
+	"cordwood/logstore/record"
 )
 
 // A deposed leader knows nothing of later epochs. Its response must not count as divergence, which cannot be resumed.
@@ -116,6 +119,52 @@ func TestMirrorFirstCopyFollowsRetention(t *testing.T) {
 }
 
 // All that would surprise after a promotion or a failover shows in their dry runs.
+// No first copy can meet a delete.retention.ms of 0, so a comparison decides.
+func TestMirrorComparesFirstCopyWithShortDeleteRetention(t *testing.T) {
+	e2e.Parallel(t)
+	m := mirrorOf(t, startMirrorNodes(t, 1, harness.Options{Settings: fastCompaction}).Bootstrap()[0])
+	for _, topic := range []string{"intact", "lost"} {
+		m.source.CreateUnreplicated(topic, 1, "cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0", "delete.retention.ms=0")
+		for _, value := range []string{"key=value", "other=1", "other=2"} {
+			m.source.Send(topic, 0, value)
+		}
+	}
+	var released atomic.Bool
+	m.from.intercept(func(_ kmsg.Request, forward func() kmsg.Response) kmsg.Response {
+		resp := forward()
+		if fetched, ok := resp.(*kmsg.FetchResponse); ok && !released.Load() {
+			for _, topic := range fetched.Topics {
+				topic.Partitions[0].RecordBatches = batchAtZero(topic.Partitions[0].RecordBatches)
+			}
+		}
+		return resp
+	})
+	c := m.start("")
+	m.awaitRound()
+	for _, topic := range []string{"intact", "lost"} {
+		e2e.AwaitEqual(t, 1, func() int64 { return m.target.EndOffset(topic, 0) })
+	}
+	require.NoError(t, m.source.SharedClient().ProduceSync(t.Context(), &kgo.Record{Topic: "lost", Key: []byte("key")}).FirstErr())
+	awaitCompactionOf(t, m.source, "intact", 1)
+	awaitCompactionOf(t, m.source, "lost", 3)
+	c.stop()
+	m.source.AlterConfig("lost", "delete.retention.ms", "86400000") // which hides that the copy was too slow
+	released.Store(true)
+	m.run("")
+	m.awaitStops(stopReasons{"lost/0": metadata.StopStale})
+	require.Contains(t, m.partition("lost", 0).Stop.Detail, `key "key" has no record in the source`)
+	m.promote("intact")
+}
+
+// batchAtZero returns the first of some batches if its offset is 0.
+func batchAtZero(batches []byte) []byte {
+	h, err := record.NextBatch(batches)
+	if err != nil || h.BaseOffset != 0 {
+		return []byte{}
+	}
+	return batches[:h.Size()]
+}
+
 func TestMirrorDryRunsWarn(t *testing.T) {
 	e2e.Parallel(t)
 	m := newMirrorTest(t)

@@ -146,13 +146,15 @@ func mirrorMessageFormats(t *testing.T, m *mirrorTest) {
 func mirrorLostTombstone(t *testing.T, m *mirrorTest, configs ...string) {
 	const topic = "lost-tombstone"
 	m.source.CreateUnreplicated(topic, 1,
-		append(configs, "cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0", "delete.retention.ms=0")...)
+		append(configs, "cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0")...)
 	producer := plainProducer(m.source)
 	sendWithoutHeaders(t, producer, topic, "key=value")
 	c := m.start("--topics " + topic)
 	m.awaitRound()
 	e2e.AwaitEqual(t, []string{"0:key=value"}, func() []string { return m.target.CommittedValues(topic) })
 	c.stop()
+	m.source.AlterConfig(topic, "delete.retention.ms", "0")
+	m.source.AwaitConfig(topic, "delete.retention.ms", "0")
 	require.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: topic, Key: []byte("key")}).FirstErr())
 	awaitCompactionOf(t, m.source, topic, 1)
 	m.source.AlterConfig(topic, "delete.retention.ms", "86400000")

@@ -41,7 +41,7 @@ func handleDescribeConfigs(h *Handlers, _ context.Context, r *transport.Request)
 		}
 		x.ErrorCode, x.ErrorMessage = code(err), messageOrEmpty(err)
 		if err == nil && requested.ResourceType == kmsg.ConfigResourceTypeTopic {
-			describeImport(&x.UnknownTags, img.Topic(requested.ResourceName))
+			h.describeImport(&x.UnknownTags, img.Topic(requested.ResourceName))
 		}
 		for _, e := range entries {
 			if len(requested.ConfigNames) == 0 || slices.Contains(requested.ConfigNames, e.name) {

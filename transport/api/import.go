@@ -68,10 +68,11 @@ func (h *Handlers) checkImportField(r *transport.Request, malformed error) error
 }
 
 // describeImport adds the state of a topic's import, if it has one.
-func describeImport(tags *kmsg.Tags, t *metadata.Topic) {
+func (h *Handlers) describeImport(tags *kmsg.Tags, t *metadata.Topic) {
 	if t != nil && t.Import != nil {
 		dialect.SetImportState(tags, dialect.ImportState{
 			ImportRef: metadata.ImportRef{Topic: t.ID, Epoch: t.Partitions[0].ImportEpoch}, Owner: t.Import.Owner, Promoted: !t.Importing(),
+			Held: t.Import.Held(h.wall().UnixMilli()),
 		})
 	}
 }
@@ -88,9 +89,23 @@ func (p *produceOp) checkImport(ctx context.Context, batch *partition.ProducePar
 	return nil
 }
 
+// errHeld replaces metadata.ErrReadOnly during a hold. Every client retries this code without refreshing its metadata.
+var errHeld = apiErrorf(kerr.NotEnoughReplicas, "the topic is about to be promoted; retry")
+
+// applyHold returns the error that a producer gets for err. A transaction could time out during a hold, so it fails at once.
+func (p *produceOp) applyHold(id record.PartitionID, err error) error {
+	if !errors.Is(err, metadata.ErrReadOnly) || p.req.TransactionID != nil {
+		return err
+	}
+	if p.img.TopicByID(id.Topic).Import.Held(p.now.UnixMilli()) {
+		return errHeld
+	}
+	return err
+}
+
 // isImportError reports whether a Produce error concerns a read-only topic. Its code alone would not tell the client why.
 func isImportError(err error) bool {
-	return errors.Is(err, metadata.ErrReadOnly) || errors.Is(err, metadata.ErrImportFenced)
+	return errors.Is(err, metadata.ErrReadOnly) || errors.Is(err, metadata.ErrImportFenced) || errors.Is(err, errHeld)
 }
 
 // handleImportChange claims or promotes topics. A promotion responds once the leaders accept Produce, because producers do not retry

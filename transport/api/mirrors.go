@@ -73,6 +73,10 @@ func auditMirror(a *audit, field []byte) {
 		a.addEvent("start a copier of", typeMirror, name, code, nil, nil)
 	case *metadata.ResumeMirror:
 		a.addEvent("resume the mirror of", typeTopic, c.Topic, code, nil, map[string]string{"acceptLoss": strconv.FormatBool(c.AcceptLoss)})
+	case *metadata.HoldMirror:
+		for _, topic := range c.Topics {
+			a.addEvent("hold", typeTopic, topic, code, nil, map[string]string{"millis": strconv.FormatInt(c.Millis, 10)})
+		}
 	case *metadata.UpdateMirror:
 		if c.ACLs != nil && outcomeOf(code) != dialect.AuditFailed { // else a difference is another request's
 			auditMirrorACLs(a, a.before.Mirror(name), *c.ACLs, code)

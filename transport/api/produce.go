@@ -251,6 +251,7 @@ func (p *produceOp) checkOne(ctx context.Context, batch *partition.ProducePartit
 		return err
 	}
 	batch.Header, batch.Records = h, batch.Records[:h.Size()]
+	batch.FromZero = t.Import.RequiresSequenceZero(rules.Now)
 	if recompress {
 		p.markForRecompression(batch.ID, recompression{compression, config.MaxMessageBytes})
 	}
@@ -322,7 +323,7 @@ func (p *produceOp) fill(
 	err := e.err
 	if e.appendIndex >= 0 {
 		a := &results[e.appendIndex]
-		err = a.Err
+		err = p.applyHold(e.id, a.Err)
 		if err == nil {
 			rp.BaseOffset, rp.LogAppendTime, rp.LogStartOffset = a.BaseOffset, a.AppendTime, a.LogStart
 			return

@@ -14,6 +14,7 @@ type ImportState struct {
 	metadata.ImportRef
 	Owner    string `json:"owner"`
 	Promoted bool   `json:"promoted"`
+	Held     bool   `json:"held,omitempty"` // by the clock of the node that responds
 }
 
 // ImportChange claims or promotes imported topics, all or none.

@@ -14,6 +14,7 @@ type MirrorRequest struct {
 	Claim  *metadata.ClaimMirror  `json:"claim,omitempty"`
 	Update *metadata.UpdateMirror `json:"update,omitempty"`
 	Resume *metadata.ResumeMirror `json:"resume,omitempty"`
+	Hold   *metadata.HoldMirror   `json:"hold,omitempty"`
 }
 
 // MirrorResponse is the body of TagMirror in responses.
@@ -25,8 +26,9 @@ type MirrorResponse struct {
 // MirrorState describes a mirror.
 type MirrorState struct {
 	metadata.Mirror
-	Now     int64                   `json:"now"`     // on the controller, Unix milliseconds
-	Imports map[string]MirrorImport `json:"imports"` // of the mirror's topics that exist, by name
+	Now     int64                   `json:"now"`             // on the controller, Unix milliseconds
+	Imports map[string]MirrorImport `json:"imports"`         // of the mirror's topics that exist, by name
+	Level   int32                   `json:"level,omitempty"` // the cluster's metadata level; 0 from a controller that supports none above 11
 }
 
 // MirrorImport is the import state of a mirror's topic.
@@ -37,7 +39,7 @@ type MirrorImport struct {
 
 // NewMirrorState describes a mirror of img.
 func NewMirrorState(img *metadata.Image, m *metadata.Mirror, now int64) MirrorState {
-	s := MirrorState{Mirror: *m, Now: now, Imports: map[string]MirrorImport{}}
+	s := MirrorState{Mirror: *m, Now: now, Level: img.Level(), Imports: map[string]MirrorImport{}}
 	for name, mt := range m.Topics {
 		t := img.TopicByID(mt.ID)
 		if t == nil {
@@ -71,6 +73,11 @@ func (r *MirrorRequest) Command(now int64) (cmd metadata.Command, name string, e
 	}
 	if c := r.Resume; c != nil {
 		cmd, name, found = c, c.Name, found+1
+	}
+	if c := r.Hold; c != nil {
+		cmd, name = c, c.Name
+		c.Time = now
+		found++
 	}
 	if found != 1 {
 		return nil, "", fmt.Errorf("%w: a mirror request has %d commands", ErrMalformed, found)

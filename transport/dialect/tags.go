@@ -196,7 +196,7 @@ var fields = []privateField{
 	{TagImport, "CreateTopics", "request", "topic",
 		"JSON: the owner of an import, and whether it pauses compaction. The topic is read-only until it is promoted"},
 	{TagImport, "DescribeConfigs", "response", "resource",
-		"of an imported topic, JSON: topic id, import epoch, owner, whether it is promoted"},
+		"of an imported topic, JSON: topic id, import epoch, owner, whether it is promoted or held"},
 	{TagImportChange, "IncrementalAlterConfigs", "both", "",
 		"request without resources, JSON: topic ids with their import epochs, and whether to promote them or to raise the epochs; " +
 			"response, JSON: error code and message"},
@@ -205,7 +205,7 @@ var fields = []privateField{
 			"If the log ends elsewhere, the response is OFFSET_OUT_OF_RANGE with the log end offset as its base offset"},
 	{TagImportWriter, "OffsetCommit, DeleteRecords, CreatePartitions, IncrementalAlterConfigs", "request", "", "JSON: import epoch"},
 	{TagMirror, "AlterPartitionReassignments, ListPartitionReassignments", "both", "",
-		"request, JSON: create, delete, claim, update or resume a mirror; when listing, a mirror's name, or nothing for all; " +
+		"request, JSON: create, delete, claim, update, resume or hold a mirror; when listing, a mirror's name, or nothing for all; " +
 			"response, JSON: the command's raft index, or the mirrors. Kafka's lists are empty then"},
 }
 

@@ -113,6 +113,41 @@ func (c *Conn) ExistingImports(ctx context.Context, owners map[string]string) (m
 	})
 }
 
+// AwaitHold waits until every node that could lead a partition has applied the hold of a topic.
+func (c *Conn) AwaitHold(ctx context.Context, topic string) error {
+	return c.Retry(ctx, func(ctx context.Context) error {
+		cluster, err := (&kmsg.MetadataRequest{Topics: []kmsg.MetadataRequestTopic{}}).RequestWith(ctx, c)
+		if err != nil {
+			return err
+		}
+		for _, node := range cluster.Brokers {
+			if err := c.checkHold(ctx, node.NodeID, topic); err != nil {
+				return fmt.Errorf("node %d: %w", node.NodeID, err)
+			}
+		}
+		return nil
+	})
+}
+
+func (c *Conn) checkHold(ctx context.Context, node int32, topic string) error {
+	req := kmsg.NewPtrDescribeConfigsRequest()
+	req.Resources = []kmsg.DescribeConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}}
+	resp, err := req.RequestWith(ctx, c.Broker(int(node)))
+	if err != nil {
+		return err
+	}
+	for _, r := range resp.Resources {
+		if err := client.Refused("topic "+topic, r.ErrorCode, r.ErrorMessage); err != nil {
+			return err
+		}
+		state, err := dialect.ReadImportState(&r.UnknownTags)
+		if err != nil || state != nil && state.Held {
+			return err
+		}
+	}
+	return errors.New("the hold is not in force")
+}
+
 // Claim fences all earlier importers of the topics, and returns each one's id and new import epoch. See ExistingImports for owners.
 func (c *Conn) Claim(ctx context.Context, owners map[string]string) (claimed map[string]metadata.ImportRef, err error) {
 	err = retry(ctx, c.timeout, func(ctx context.Context) (err error) {

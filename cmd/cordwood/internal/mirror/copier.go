@@ -227,7 +227,7 @@ func (c *copier) adoptTopic(name string, stored *metadata.MirrorTopic) {
 		c.topics[name] = &topic{uncomparedAt: time.Now()} // an earlier copier may have ended before its comparison
 	}
 	t := c.topics[name]
-	t.ref = c.importRef(name)
+	t.ref, t.compare = c.importRef(name), stored.Compare
 	source, target := c.partitions([]string{name})
 	for n := range stored.Partitions {
 		if n == len(t.partitions) {

@@ -103,7 +103,9 @@ func (c *copier) addTopics(ctx context.Context, missing []logcopy.Topic, found *
 			mu.Lock()
 			defer mu.Unlock()
 			if name := c.localName(t.Name); err == nil && !taken[name] {
-				updates, taken[name] = append(updates, metadata.MirrorTopicUpdate{ID: ref.Topic, Source: t.Name, SourceID: t.ID}), true
+				taken[name] = true
+				updates = append(updates,
+					metadata.MirrorTopicUpdate{ID: ref.Topic, Source: t.Name, SourceID: t.ID, Compare: c.needsComparison(configs[t.Name])})
 			} else if ctx.Err() == nil {
 				found.add(err)
 			}

@@ -34,6 +34,7 @@ type topic struct {
 	missingSince time.Time // from the source
 	uncomparedAt time.Time // when it last may have missed a tombstone; zero once a comparison has begun. See stale.go
 	converted    bool      // from message format v0 or v1
+	compare      bool      // metadata.MirrorTopic.Compare
 }
 
 // partition is the copier's view of a partition. copier.mu guards all but the first three fields.
@@ -156,7 +157,8 @@ func (p *partition) fetched(f *logcopy.Fetched, began, now time.Time) (chunk log
 	if hasGap {
 		p.topic.uncomparedAt = later(p.topic.uncomparedAt, now)
 	}
-	if hasGap && p.mayBeStale(now) {
+	comparedLater := p.topic.compare && p.syncedAt.IsZero()
+	if hasGap && p.mayBeStale(now) && !comparedLater {
 		p.halt(metadata.StopStale, f.HighWatermark,
 			"it has been behind for longer than the source's delete.retention.ms of %s, and the source has compacted offsets from %d on, "+
 				"so tombstones or transaction markers may be missing", p.topic.deleteRetention, p.end)

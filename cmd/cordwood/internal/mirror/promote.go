@@ -22,6 +22,10 @@ type PromoteOptions struct {
 	Wait   time.Duration // for that to begin
 	DryRun bool          // inspect once, and change nothing
 	Meter  *logcopy.Meter
+	// Hold is how long Produce fails with a retriable error before the promotion; 0: not at all. It extends Wait.
+	Hold time.Duration
+	// Holding is called once every node has applied the hold.
+	Holding func(until time.Time)
 }
 
 // Promotion is the result of Promote.
@@ -30,6 +34,8 @@ type Promotion struct {
 	DryRun   bool     `json:"dryRun"`
 	Groups   int      `json:"groups"` // with offsets in those topics
 	Warnings []string `json:"warnings"`
+	// HoldExpired means that Produce may have failed without retries between the hold and the promotion.
+	HoldExpired bool `json:"holdExpired,omitempty"`
 }
 
 // BlockedError lists why topics cannot be promoted. It is logcopy.ErrRefused for errors.Is.
@@ -42,10 +48,16 @@ func (e *BlockedError) Error() string {
 func (e *BlockedError) Unwrap() error { return logcopy.ErrRefused }
 
 // Promote makes topics writable, all or none, once the source is idle and everything has been copied.
-//
-// It claims the topics and commits the final group offsets itself. The coordinators then reject whatever a delayed or paused copier still
-// sends, even before they learn of the promotion.
 func (l *Link) Promote(ctx context.Context, opt PromoteOptions) (*Promotion, error) {
+	if opt.Hold > 0 {
+		return l.promoteHeld(ctx, opt)
+	}
+	return l.promote(ctx, opt)
+}
+
+// promote claims the topics and commits the final group offsets itself. The coordinators then reject whatever a delayed or paused copier
+// still sends, even before they learn of the promotion.
+func (l *Link) promote(ctx context.Context, opt PromoteOptions) (*Promotion, error) {
 	warnings, err := checkSource(ctx, l.Source)
 	if err != nil {
 		return nil, err

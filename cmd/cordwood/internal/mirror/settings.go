@@ -56,12 +56,17 @@ func (t *topic) configure(name string, source map[string]string) {
 	if source == nil {
 		return
 	}
-	ms, _ := strconv.ParseInt(source[metadata.SettingDeleteRetentionMS], 10, 64) // 0, the strictest, if the source does not say
-	t.configured, t.deleteRetention = true, time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond)))*time.Millisecond
+	t.configured, t.deleteRetention = true, deleteRetentionOf(source)
 	t.compacted = logcopy.Configs{Values: source}.Compacted()
 	// Without retention, only DeleteRecords moves its log start offset.
 	t.repartition = strings.HasSuffix(name, "-repartition") && source[metadata.SettingRetentionMS] == "-1" &&
 		source[metadata.SettingRetentionBytes] == "-1"
+}
+
+// deleteRetentionOf returns 0, the strictest, if the configs lack delete.retention.ms.
+func deleteRetentionOf(configs map[string]string) time.Duration {
+	ms, _ := strconv.ParseInt(configs[metadata.SettingDeleteRetentionMS], 10, 64)
+	return time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 }
 
 // copyConfigs gives read-only topics the effective configs of their sources, which it returns by source name. failed has the errors of

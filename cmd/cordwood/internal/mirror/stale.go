@@ -14,12 +14,24 @@ import (
 // Kafka before 3.1, and every version for the message formats v0 and v1, may remove a tombstone or transaction marker in the first
 // compaction that reaches it. partition.mayBeStale says nothing about such a source, so its compacted topics are compared by key: by the
 // copier after it has crossed a gap, and again before a promotion.
+//
+// So is a topic with a short delete.retention.ms, which no first copy could meet. It is marked in the metadata before its first import,
+// so that neither a restart of the copier nor a later change of the config can skip the comparison.
 
-// comparisonRetry is how long the copier waits after a comparison has failed.
-const comparisonRetry = time.Minute
+const (
+	// comparisonRetry is how long the copier waits after a comparison has failed.
+	comparisonRetry = time.Minute
+	// shortDeleteRetention is the delete.retention.ms below which a topic is marked.
+	shortDeleteRetention = time.Hour
+)
 
-// compareLegacyCompacted compares those of the topics that have such a cleaner.
-func (l *Link) compareLegacyCompacted(ctx context.Context, names []string, meter *logcopy.Meter) ([]*TopicComparison, error) {
+// needsComparison reports whether a new topic is marked. Below the metadata level of the mark, its first copy may stop as stale.
+func (l *Link) needsComparison(source logcopy.Configs) bool {
+	return l.State.Level >= metadata.PartialFailureLevel && source.Compacted() && deleteRetentionOf(source.Values) < shortDeleteRetention
+}
+
+// compareCompacted compares those of the topics that need it.
+func (l *Link) compareCompacted(ctx context.Context, names []string, meter *logcopy.Meter) ([]*TopicComparison, error) {
 	versions, err := l.Source.Versions(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("source: %w", err)
@@ -28,12 +40,13 @@ func (l *Link) compareLegacyCompacted(ctx context.Context, names []string, meter
 	if err != nil {
 		return nil, fmt.Errorf("source: %w", err)
 	}
-	var legacy []string
+	var selected []string
 	for _, name := range names {
-		if !configs[l.State.Topics[name].Source].Compacted() {
+		t := l.State.Topics[name]
+		if !t.Compare && !configs[t.Source].Compacted() {
 			continue
 		}
-		affected := versions.BeforeKafka31()
+		affected := t.Compare || versions.BeforeKafka31()
 		if !affected {
 			err := l.Source.Retry(ctx, func(ctx context.Context) (err error) {
 				affected, err = l.hasLegacyMessages(ctx, name)
@@ -44,13 +57,13 @@ func (l *Link) compareLegacyCompacted(ctx context.Context, names []string, meter
 			}
 		}
 		if affected {
-			legacy = append(legacy, name)
+			selected = append(selected, name)
 		}
 	}
-	if len(legacy) == 0 {
+	if len(selected) == 0 {
 		return nil, nil
 	}
-	return l.Verify(ctx, legacy, concurrentRequests, meter)
+	return l.Verify(ctx, selected, concurrentRequests, meter)
 }
 
 // hasLegacyMessages reports whether some partition of a topic's source begins in message format v0 or v1.
@@ -74,7 +87,7 @@ func (l *Link) hasLegacyMessages(ctx context.Context, name string) (bool, error)
 
 // checkCompacted refuses a promotion of topics that have missed a tombstone or marker.
 func (l *Link) checkCompacted(ctx context.Context, names []string, meter *logcopy.Meter) (warnings []string, err error) {
-	topics, err := l.compareLegacyCompacted(ctx, names, meter)
+	topics, err := l.compareCompacted(ctx, names, meter)
 	if err != nil {
 		return nil, err
 	}
@@ -146,7 +159,7 @@ func (c *copier) compare(ctx context.Context, link *Link, name string, t *topic)
 	if converted {
 		return link.Verify(ctx, []string{name}, concurrentRequests, meter)
 	}
-	return link.compareLegacyCompacted(ctx, []string{name}, meter)
+	return link.compareCompacted(ctx, []string{name}, meter)
 }
 
 // haltDiffering stops the partitions that differ, unless an operator has accepted a loss there. It returns why others were not compared.

@@ -1,0 +1,90 @@
+//go:build integration
+
+package loops
+
+import (
+	"fmt"
+	"path/filepath"
+	"strings"
+	"sync"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/integration/internal/e2e"
+	"cordwood/integration/internal/proc"
+	"cordwood/logstore/record"
+)
+
+// hold starts promote with a hold, and waits until producers may move.
+func (m *mirrorTest) hold(args string) *proc.Process {
+	m.t.Helper()
+	promote, err := proc.Start(m.command("promote", args), filepath.Join(m.t.TempDir(), "log"))
+	require.NoError(m.t, err)
+	e2e.Await(m.t, e2e.LongWait, "the hold", func() error {
+		out, err := promote.Output()
+		return e2e.Check(err == nil && strings.Contains(out, "holding until"), out, err)
+	})
+	return promote
+}
+
+// sendSequence sends t/0 one record of an idempotent producer, without retries.
+func (m *mirrorTest) sendSequence(sequence int32) error {
+	m.t.Helper()
+	batch := record.NewBatch(0, record.NewRecord{Value: fmt.Append(nil, "sequence", sequence), Timestamp: 1})
+	h, err := record.ParseHeader(batch)
+	require.NoError(m.t, err)
+	h.ProducerID, h.ProducerEpoch, h.BaseSequence = 1_000_000, 0, sequence
+	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{{Topic: "t",
+		Partitions: []kmsg.ProduceRequestTopicPartition{{Records: record.AppendBatch(nil, h, batch[record.HeaderSize:])}}}}}
+	resp := e2e.Request(m.t, m.nodes.Nodes[0], 9, req).(*kmsg.ProduceResponse)
+	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+}
+
+func TestMirrorHoldLetsProducersMove(t *testing.T) {
+	e2e.Parallel(t)
+	m := newMirrorTest(t)
+	for _, topic := range []string{"t", "other"} {
+		m.source.CreateUnreplicated(topic, 1)
+	}
+	m.source.Send("t", 0, "first")
+	m.exits(0, "create", "")
+	require.Contains(t, m.exits(7, "promote", "--hold 5m"), "topic t is not mirrored yet")
+	m.run("")
+	m.awaitCaughtUp("t", "other")
+	leave := m.source.JoinGroup("g", "t") // keeps the promotion back
+
+	require.Contains(t, m.exits(7, "promote", "t --settle 10ms --wait 0s --hold 3s"), "the hold has expired")
+	e2e.AwaitEqual(t, error(kerr.PolicyViolation), func() error { return m.sendSequence(0) })
+
+	promote := m.hold("t --settle 300ms --hold 5m")
+	require.ErrorIs(t, m.sendSequence(0), kerr.NotEnoughReplicas)
+	require.False(t, writable(t, m.target, "other"))
+	want := []string{"0:first", "1:last"}
+	moved, sent := m.target.ManualClient(), new(sync.WaitGroup)
+	for n := range 20 {
+		sent.Add(1)
+		moved.Produce(t.Context(), &kgo.Record{Topic: "t", Value: fmt.Append(nil, n)}, func(_ *kgo.Record, err error) {
+			defer sent.Done()
+			if err != nil {
+				t.Errorf("record %d: %v", n, err)
+			}
+		})
+		want = append(want, fmt.Sprint(len(want), ":", n))
+	}
+	m.source.Send("t", 0, "last")
+	leave()
+	e2e.Receive(t, e2e.LongWait, promote.Exited(), "the promotion")
+	require.Equal(t, 0, promote.ExitCode())
+	require.NoError(t, moved.Flush(e2e.Context(t, e2e.LongWait)))
+	sent.Wait()
+
+	// The second batch of a pipeline arrives after the promotion, and the retry of the first after it.
+	require.ErrorIs(t, m.sendSequence(1), kerr.OutOfOrderSequenceNumber)
+	require.NoError(t, m.sendSequence(0))
+	require.NoError(t, m.sendSequence(1))
+	require.Equal(t, append(want, "22:sequence0", "23:sequence1"), m.target.CommittedValues("t"))
+}
