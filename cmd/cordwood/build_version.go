@@ -6,7 +6,7 @@ import "runtime/debug"
 var version string
 
 // release is the version of a build that sets none.
-const release = "v0.1.0"
+const release = "v0.4.0"
 
 // buildVersion is never empty: a build without -ldflags names the commit that the toolchain recorded.
 func buildVersion() string {
