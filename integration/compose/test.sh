@@ -19,6 +19,7 @@ say() { printf '%s  %s\n' "$(date +%T)" "$*"; }
 cw() { bin/cordwood -b "$seeds" "$@"; }
 json() { python3 -c "import json,sys; d=json.load(sys.stdin); print($1)"; }
 
+$COMPOSE down -v --remove-orphans >/dev/null 2>&1 || true # what a killed run has left
 DOCKER_BUILDKIT=0 docker build -q --target prebuilt -t cordwood:latest . >/dev/null
 began=$(date +%s%N)
 integration/compose/up.sh
