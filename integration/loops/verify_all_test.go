@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/integration/internal/e2e"
 )
@@ -17,17 +18,20 @@ func (m *mirrorTest) unexplained(args string) []string {
 	result := target.CLIf("%s", line).RequireExit(0, 8, 20)
 	var report struct {
 		Topics []struct {
-			Name, Unknown string
-			Partitions    []struct{ Verdict string }
+			Name, Unknown, Difference string
+			Partitions                []struct{ Verdict string }
 		}
 		Items []struct{ Kind, Name, Verdict string }
 	}
 	result.DecodeJSON(&report)
 	found := []string{fmt.Sprint("exit ", result.Code)}
 	for _, t := range report.Topics {
-		if t.Unknown != "" {
+		switch {
+		case t.Unknown != "":
 			found = append(found, "hidden "+t.Name)
-		} else if t.Partitions[0].Verdict == "different" {
+		case t.Difference != "":
+			found = append(found, "different topic "+t.Name)
+		case t.Partitions[0].Verdict == "different":
 			found = append(found, "different records "+t.Name)
 		}
 	}
@@ -77,6 +81,32 @@ func TestVerifyAllFindsEachPlantedDifference(t *testing.T) {
 	require.Equal(t, []string{"exit 20", "different records t", "different broker-config/auto.create.topics.enable",
 		"different config/t/max.message.bytes", "different group/late", "different quota/user scram", "different user/scram"}, m.unexplained(""))
 	m.exits(20, "verify", "")
+}
+
+func TestVerifyAllFindsDifferencesBeforeThePromotion(t *testing.T) {
+	e2e.Parallel(t)
+	m := mirrorOf(t, startMirrorNodes(t, 1, e2e.WithSASL(t)).Bootstrap()[0])
+	m.source.CreateUnreplicated("t", 1)
+	m.source.Send("t", 0, "a", "b")
+	m.source.CommitOffset("ahead", "t", 1)
+	c := m.start("")
+	m.awaitCaughtUp("t")
+	m.target.AwaitOffsets("ahead", e2e.Offsets{"t/0": 1})
+	require.Equal(t, []string{"exit 0"}, m.unexplained(""))
+	c.stop()
+
+	m.source.CreateUnreplicated("new", 1)
+	m.target.CommitOffset("ahead", "t", 2)
+	m.source.CLIf("acl add --user CN=client --operation read --topic t --timeout 1m").RequireExit(0)
+	m.from.intercept(func(_ kmsg.Request, forward func() kmsg.Response) kmsg.Response {
+		resp := forward()
+		if listed, ok := resp.(*kmsg.ListGroupsResponse); ok {
+			listed.Groups = append(listed.Groups, kmsg.ListGroupsResponseGroup{Group: "queue", GroupState: "Empty", GroupType: "share"})
+		}
+		return resp
+	})
+	require.Equal(t, []string{"exit 20", "different topic new", "different acl/", "different group/ahead", "different group/queue"},
+		m.unexplained(""))
 }
 
 func TestVerifyReportsWhatACLsHide(t *testing.T) {

@@ -78,7 +78,8 @@ func (l *Link) inspectTargetGroups(ctx context.Context, i *inspection, names []s
 			i.block("the offsets of group %s in %s are not copied: %s on this cluster", o.Group, o.Topic, logcopy.SkippedMembers)
 		case known:
 			i.differing = append(i.differing, fmt.Errorf(
-				"group %s has other offsets in %s than on the source, and keeps them if one of its clients committed them here", o.Group, o.Topic))
+				"group %s has other offsets in %s than on the source; promote copies those, unless a client has committed here",
+				o.Group, o.Topic))
 		}
 		delete(here, key(o))
 	}

@@ -166,7 +166,7 @@ func (v *inventory) addUsers(ctx context.Context, acls []access.Rule) {
 		case slices.ContainsFunc(here, func(a client.Account) bool { return a.Name == name && len(a.Mechanisms) > 0 }):
 			v.add("user", name, VerdictNotComparable, "exists here, but passwords cannot be compared")
 		case hasSCRAM[name]:
-			v.add("user", name, VerdictDifferent, "must be created with cordwood user import or user add")
+			v.add("user", name, VerdictDifferent, "must be created with cordwood user add or, from a KRaft cluster, user import")
 		case strings.Contains(name, "="):
 			v.add("user", name, VerdictNotComparable, "is the subject of a certificate")
 		default:
