@@ -12,6 +12,7 @@ import (
 	"time"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/delay"
 )
 
 // distanceRun is the default length of a measurement.
@@ -94,8 +95,8 @@ type distanceResults map[distanceCell][]distanceResult
 type distanceBench struct {
 	bench
 	plan    distancePlan
-	delay   *delayProxy
-	probe   *probe
+	delay   *delay.Proxy
+	probe   *delay.Probe
 	results distanceResults
 }
 
@@ -110,10 +111,10 @@ func distance(ctx context.Context, opt options, p plan) (err error) {
 	if plotted && (!slices.Contains(b.plan.rows, latencyRow) || len(b.plan.roundTrips) < 2) {
 		return errors.New("-svg needs the row latency and at least two round-trip times")
 	}
-	b.delay = newDelayProxy()
-	defer func() { err = errors.Join(err, b.delay.close()) }()
+	b.delay = delay.NewProxy()
+	defer func() { err = errors.Join(err, b.delay.Close()) }()
 	b.proxy = b.delay
-	if b.probe, err = newProbe(b.delay); err != nil {
+	if b.probe, err = delay.NewProbe(b.delay); err != nil {
 		return err
 	}
 	if p.kafka {
@@ -189,19 +190,19 @@ func (b *distanceBench) runCell(ctx context.Context, c cluster, cell distanceCel
 	if err != nil {
 		return distanceResult{}, err
 	}
-	b.delay.setRoundTrip(cell.roundTrip)
-	defer b.delay.setRoundTrip(0)
+	b.delay.SetRoundTrip(cell.roundTrip)
+	defer b.delay.SetRoundTrip(0)
 	if err := harness.Sleep(ctx, settleTime); err != nil {
 		return distanceResult{}, err
 	}
-	before := b.delay.forwarded.Load()
+	before := b.delay.Forwarded()
 	profiled := b.startProfiles(ctx, c, fmt.Sprintf("%s-%dms", cell.row, cell.roundTrip.Milliseconds()), round, b.fixedRate.duration)
 	var r distanceResult
-	probed, err := b.probe.during(ctx, func() (err error) {
+	probed, err := b.probe.During(ctx, func() (err error) {
 		r, err = measure()
 		return err
 	})
-	forwarded := b.delay.forwarded.Load() - before
+	forwarded := b.delay.Forwarded() - before
 	if err := errors.Join(err, <-profiled); err != nil {
 		return distanceResult{}, err
 	}

@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/delay"
 	"cordwood/integration/internal/wait"
 	"cordwood/integration/load"
 	"cordwood/transport/client"
@@ -99,18 +100,18 @@ func (p *producers) done(_ *kgo.Record, err error) {
 func commitLatency(ctx context.Context, to destination, n, rate int, d time.Duration) (distanceResult, error) {
 	ctx, cancel := context.WithTimeout(ctx, d+drainTimeout)
 	defer cancel()
-	timer, err := newPreciseTimer()
+	timer, err := delay.NewTimer()
 	if err != nil {
 		return distanceResult{}, err
 	}
-	defer timer.close()
+	defer timer.Close()
 	offsets := jitteredSchedule(rate, d)
 	latencies := make([]time.Duration, len(offsets))
 	bytes, err := withProducers(ctx, to, n, []kgo.Opt{kgo.ProducerLinger(0)}, func(ctx context.Context, p *producers) error {
 		start := time.Now()
 		for i, offset := range offsets {
 			due := start.Add(offset)
-			if err := errors.Join(timer.sleepUntil(due), ctx.Err()); err != nil {
+			if err := errors.Join(timer.SleepUntil(due), ctx.Err()); err != nil {
 				return err
 			}
 			p.clients[i%n].Produce(ctx, &kgo.Record{Value: recordValue}, func(r *kgo.Record, err error) {

@@ -18,6 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cordwood/integration/internal/delay"
 	"cordwood/integration/load"
 	"cordwood/integration/systems"
 	"cordwood/transport/client"
@@ -40,6 +41,7 @@ type mirrorBenchOptions struct {
 	partitions       string
 	rounds, replicas int
 	alone, cold      bool
+	roundTrip        time.Duration
 }
 
 func (o *mirrorBenchOptions) register() {
@@ -49,6 +51,7 @@ func (o *mirrorBenchOptions) register() {
 	flag.IntVar(&o.replicas, "replicas", 3, "for -bench-mirror: replication factor of the copies")
 	flag.BoolVar(&o.alone, "alone", false, "for -bench-mirror: leave out MirrorMaker 2")
 	flag.BoolVar(&o.cold, "cold", false, "for -bench-mirror: do not fill the page cache")
+	flag.DurationVar(&o.roundTrip, "round-trip", 0, "for -bench-mirror: round-trip time between the copiers and the source")
 }
 
 // benchMirror measures each partition count on clusters of its own, and prints the table.
@@ -82,10 +85,11 @@ func (opt options) benchMirror(ctx context.Context) error {
 type mirrorBench struct {
 	mirrorBenchOptions
 	*stage
-	count   int // of partitions
-	table   io.Writer
-	old     *systems.Kafka
-	copiers []benchCopier
+	count    int // of partitions
+	table    io.Writer
+	old      *systems.Kafka
+	copiers  []benchCopier
+	distance *delay.Proxy // in front of the source, with -round-trip
 }
 
 type benchCopier struct {
@@ -96,6 +100,15 @@ type benchCopier struct {
 func (b *mirrorBench) run(ctx context.Context, s *stage) (err error) {
 	b.stage = s
 	b.old = &systems.Kafka{Nodes: 1, Heap: "1g"}
+	b.distance = delay.NewProxy()
+	defer func() { err = errors.Join(err, b.distance.Close()) }()
+	if b.roundTrip > 0 {
+		address, err := b.distance.Route(b.old.Seeds()[0])
+		if err != nil {
+			return err
+		}
+		b.old.Properties = "advertised.listeners=PLAINTEXT://" + address
+	}
 	if err := s.startKafka(ctx, b.old); err != nil {
 		return err
 	}
@@ -190,6 +203,8 @@ func (b *mirrorBench) startCopier(ctx context.Context, name, topic string, comma
 func (b *mirrorBench) round(ctx context.Context, round int, bytes, records int64) error {
 	row := []string{strconv.Itoa(b.count), strconv.Itoa(round)}
 	var rates []float64
+	b.distance.SetRoundTrip(b.roundTrip)
+	defer b.distance.SetRoundTrip(0) // the source is filled without it
 	for i, c := range b.copiers {
 		if err := b.warmCache(ctx); err != nil {
 			return err

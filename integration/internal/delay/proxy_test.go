@@ -1,4 +1,4 @@
-package main
+package delay
 
 import (
 	"bytes"
@@ -105,7 +105,7 @@ func TestFullDelayLineEndsAfterWriteError(t *testing.T) {
 }
 
 func TestProxyDelaysBothDirectionsAndForwardsTheEndOfInput(t *testing.T) {
-	p := newDelayProxy()
+	p := NewProxy()
 	target, err := p.listen(func(conn *net.TCPConn) {
 		request, _ := io.ReadAll(conn) // a short one fails the test below
 		_, _ = conn.Write(bytes.ToUpper(request))
@@ -113,7 +113,7 @@ func TestProxyDelaysBothDirectionsAndForwardsTheEndOfInput(t *testing.T) {
 	require.NoError(t, err)
 	address, err := p.Route(target)
 	require.NoError(t, err)
-	p.setRoundTrip(20 * time.Millisecond)
+	p.SetRoundTrip(20 * time.Millisecond)
 	conn, err := net.Dial("tcp", address)
 	require.NoError(t, err)
 	began := time.Now()
@@ -126,19 +126,19 @@ func TestProxyDelaysBothDirectionsAndForwardsTheEndOfInput(t *testing.T) {
 	require.Equal(t, "PING", string(response))
 	require.EqualValues(t, 8, p.forwarded.Load())
 	require.NoError(t, conn.Close())
-	require.NoError(t, p.close())
+	require.NoError(t, p.Close())
 }
 
 func TestProbeSeesTheDelayAndTheEndOfTheProxy(t *testing.T) {
-	p := newDelayProxy()
-	probe, err := newProbe(p)
+	p := NewProxy()
+	probe, err := NewProbe(p)
 	require.NoError(t, err)
-	p.setRoundTrip(20 * time.Millisecond)
-	took, err := probe.during(t.Context(), func() error { return io.ErrNoProgress })
+	p.SetRoundTrip(20 * time.Millisecond)
+	took, err := probe.During(t.Context(), func() error { return io.ErrNoProgress })
 	require.Equal(t, io.ErrNoProgress, err)
 	require.GreaterOrEqual(t, took, 20*time.Millisecond)
 
-	require.NoError(t, p.close(), "with an open connection")
-	_, err = probe.during(t.Context(), func() error { return nil })
+	require.NoError(t, p.Close(), "with an open connection")
+	_, err = probe.During(t.Context(), func() error { return nil })
 	require.ErrorContains(t, err, "probe the delay proxy")
 }

@@ -1,4 +1,5 @@
-package main
+// Package delay gives benchmarks a constant round-trip time on loopback.
+package delay
 
 import (
 	"context"
@@ -16,36 +17,42 @@ const (
 	// maxReads bounds the reads that those bytes came in.
 	maxReads   = 8192
 	bufferSize = 256 << 10
+	// timeout bounds a dial, and a round trip of the probe.
+	timeout = time.Minute
 )
 
 type buffer [bufferSize]byte
 
 var buffers = sync.Pool{New: func() any { return new(buffer) }}
 
-// delayProxy puts distance between nodes: it forwards every byte half a round trip after it arrived, however many bytes precede it. It
+// Proxy puts distance between nodes: it forwards every byte half a round trip after it arrived, however many bytes precede it. It
 // implements systems.Proxy. Unlike the proxies of package harness it injects no faults, and is built for throughput and exact timing.
 //
 // Both sides talk TCP to the proxy over loopback, so connections open at once, and neither slow start nor socket buffers limit them.
-type delayProxy struct {
+type Proxy struct {
 	oneWay    atomic.Int64 // a time.Duration
 	forwarded atomic.Int64 // bytes, in both directions
 
-	open    context.Context // ends with close, or with the proxy's own failure as its cause
+	open    context.Context // ends with Close, or with the proxy's own failure as its cause
 	fail    context.CancelCauseFunc
 	running sync.WaitGroup
 }
 
-func newDelayProxy() *delayProxy {
-	p := &delayProxy{}
+// NewProxy returns a proxy without delay.
+func NewProxy() *Proxy {
+	p := &Proxy{}
 	p.open, p.fail = context.WithCancelCause(context.Background())
 	return p
 }
 
-// setRoundTrip applies to the bytes that arrive from now on, also on open connections.
-func (p *delayProxy) setRoundTrip(d time.Duration) { p.oneWay.Store(int64(d / 2)) }
+// SetRoundTrip applies to the bytes that arrive from now on, also on open connections.
+func (p *Proxy) SetRoundTrip(d time.Duration) { p.oneWay.Store(int64(d / 2)) }
 
-// close ends all connections. It returns the error that stopped the proxy earlier, if there was one.
-func (p *delayProxy) close() error {
+// Forwarded returns the bytes that have passed, in both directions.
+func (p *Proxy) Forwarded() int64 { return p.forwarded.Load() }
+
+// Close ends all connections. It returns the error that stopped the proxy earlier, if there was one.
+func (p *Proxy) Close() error {
 	err := context.Cause(p.open)
 	p.fail(nil)
 	p.running.Wait()
@@ -53,7 +60,7 @@ func (p *delayProxy) close() error {
 }
 
 // Route implements systems.Proxy.
-func (p *delayProxy) Route(target string) (string, error) {
+func (p *Proxy) Route(target string) (string, error) {
 	return p.listen(func(in *net.TCPConn) {
 		out, err := (&net.Dialer{Timeout: timeout}).DialContext(p.open, "tcp", target)
 		if err == nil { // otherwise the node is not up, which the closed connection shows to its peer
@@ -63,7 +70,7 @@ func (p *delayProxy) Route(target string) (string, error) {
 }
 
 // listen calls serve for each connection to the address that it returns, and closes the connection afterwards.
-func (p *delayProxy) listen(serve func(*net.TCPConn)) (string, error) {
+func (p *Proxy) listen(serve func(*net.TCPConn)) (string, error) {
 	l, err := net.ListenTCP("tcp", &net.TCPAddr{IP: net.IPv4(127, 0, 0, 1)})
 	if err != nil {
 		return "", err
@@ -86,7 +93,7 @@ func (p *delayProxy) listen(serve func(*net.TCPConn)) (string, error) {
 }
 
 // connect forwards in both directions until both have ended.
-func (p *delayProxy) connect(a, b *net.TCPConn) {
+func (p *Proxy) connect(a, b *net.TCPConn) {
 	ctx, abort := context.WithCancel(p.open)
 	defer abort()
 	context.AfterFunc(ctx, func() {
@@ -94,15 +101,15 @@ func (p *delayProxy) connect(a, b *net.TCPConn) {
 		_ = b.Close()
 	})
 	forward := func(to, from *net.TCPConn) {
-		timer, err := newPreciseTimer()
+		timer, err := NewTimer()
 		if err != nil {
 			p.fail(err)
 			return
 		}
-		defer timer.close()
+		defer timer.Close()
 		line := newDelayLine()
 		p.running.Go(func() { line.fill(from, &p.oneWay) })
-		err = line.drain(to, timer.sleepUntil, &p.forwarded)
+		err = line.drain(to, timer.SleepUntil, &p.forwarded)
 		if err == nil {
 			err = to.CloseWrite()
 		}

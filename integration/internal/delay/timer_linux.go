@@ -1,4 +1,4 @@
-package main
+package delay
 
 import (
 	"os"
@@ -7,22 +7,24 @@ import (
 	"golang.org/x/sys/unix"
 )
 
-// preciseTimer sleeps on a timerfd. The timers of an idle Go program fire up to a millisecond late, because the runtime waits for them
+// Timer sleeps on a timerfd. The timers of an idle Go program fire up to a millisecond late, because the runtime waits for them
 // with the timeout of epoll; that would turn a round trip of 2 ms into 3. It is for one goroutine.
-type preciseTimer struct {
+type Timer struct {
 	fd   int
 	file *os.File // lets a read wait in the network poller instead of blocking a thread
 }
 
-func newPreciseTimer() (*preciseTimer, error) {
+// NewTimer returns a timer, which must be closed.
+func NewTimer() (*Timer, error) {
 	fd, err := unix.TimerfdCreate(unix.CLOCK_MONOTONIC, unix.TFD_NONBLOCK|unix.TFD_CLOEXEC)
 	if err != nil {
 		return nil, os.NewSyscallError("timerfd_create", err)
 	}
-	return &preciseTimer{fd, os.NewFile(uintptr(fd), "timerfd")}, nil
+	return &Timer{fd, os.NewFile(uintptr(fd), "timerfd")}, nil
 }
 
-func (t *preciseTimer) sleepUntil(at time.Time) error {
+// SleepUntil returns at once if the time has passed.
+func (t *Timer) SleepUntil(at time.Time) error {
 	d := time.Until(at)
 	if d <= 0 {
 		return nil
@@ -35,4 +37,5 @@ func (t *preciseTimer) sleepUntil(at time.Time) error {
 	return err
 }
 
-func (t *preciseTimer) close() { _ = t.file.Close() }
+// Close releases the timer.
+func (t *Timer) Close() { _ = t.file.Close() }

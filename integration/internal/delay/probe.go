@@ -1,4 +1,4 @@
-package main
+package delay
 
 import (
 	"context"
@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"net"
+	"slices"
 	"time"
 
 	"cordwood/integration/harness"
@@ -13,11 +14,11 @@ import (
 
 const probeInterval = 100 * time.Millisecond
 
-// probe measures the round trip that a delayProxy really has, which grows when the machine is short of CPU time.
-type probe struct{ conn net.Conn }
+// Probe measures the round trip that a Proxy really has, which grows when the machine is short of CPU time.
+type Probe struct{ conn net.Conn }
 
-// newProbe connects through the proxy to an echo server. Closing the proxy ends that server.
-func newProbe(p *delayProxy) (*probe, error) {
+// NewProbe connects through the proxy to an echo server. Closing the proxy ends that server.
+func NewProbe(p *Proxy) (*Probe, error) {
 	echo, err := p.listen(func(conn *net.TCPConn) { _, _ = io.Copy(conn, conn) })
 	if err != nil {
 		return nil, err
@@ -31,11 +32,11 @@ func newProbe(p *delayProxy) (*probe, error) {
 		return nil, err
 	}
 	context.AfterFunc(p.open, func() { _ = conn.Close() })
-	return &probe{conn}, nil
+	return &Probe{conn}, nil
 }
 
-// during calls f, and returns the median of the round trips that it measured meanwhile; there is at least one.
-func (p *probe) during(ctx context.Context, f func() error) (time.Duration, error) {
+// During calls f, and returns the median of the round trips that it measured meanwhile; there is at least one.
+func (p *Probe) During(ctx context.Context, f func() error) (time.Duration, error) {
 	ctx, stop := context.WithCancel(ctx)
 	done := make(chan error, 1)
 	go func() {
@@ -50,12 +51,13 @@ func (p *probe) during(ctx context.Context, f func() error) (time.Duration, erro
 		}
 		samples = append(samples, took)
 		if harness.Sleep(ctx, probeInterval) != nil {
-			return median(samples), <-done
+			slices.Sort(samples)
+			return samples[len(samples)/2], <-done
 		}
 	}
 }
 
-func (p *probe) roundTrip() (time.Duration, error) {
+func (p *Probe) roundTrip() (time.Duration, error) {
 	if err := p.conn.SetDeadline(time.Now().Add(timeout)); err != nil {
 		return 0, err
 	}
