@@ -10,7 +10,6 @@ import (
 
 	"cordwood/fsm/metadata"
 	"cordwood/transport/client"
-	"cordwood/transport/dialect"
 )
 
 // operationView is the state of a balance or decommission.
@@ -129,7 +128,7 @@ func timeLeft(op *client.OperationStatus) string {
 		return "-"
 	}
 	left := (time.Duration(op.SecondsLeft) * time.Second).String()
-	if op.State == dialect.OperationPlanned { // only the throttle is known
+	if op.State == client.OperationPlanned { // only the throttle is known
 		return "at least " + left
 	}
 	return left
@@ -148,4 +147,13 @@ func operationProgress(op *client.OperationStatus) string {
 		return line + ", about " + timeLeft(op) + " left for the moves"
 	}
 	return line
+}
+
+// operationFraction weighs each move like a mebibyte, so that the bar advances for empty partitions as for large ones.
+func operationFraction(op *client.OperationStatus) float64 {
+	work := func(t metadata.Tally) float64 { return float64(t.Bytes) + float64(t.Moves)*(1<<20) }
+	if op.Done.Moves == op.Total.Moves {
+		return unknownFraction // leaders and votes follow
+	}
+	return work(op.Done) / work(op.Total)
 }

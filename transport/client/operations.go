@@ -29,6 +29,9 @@ const (
 	OperationContinuous = dialect.OperationContinuous
 )
 
+// OperationPlanned is the state of an operation in the response to a dry run.
+const OperationPlanned = dialect.OperationPlanned
+
 // Operate begins, cancels or throttles a balance or decommission, or configures continuous balancing. It returns once the controller has
 // accepted that; Operation reports the progress.
 func (c *Client) Operate(ctx context.Context, q OperationRequest) (*OperationReport, error) {

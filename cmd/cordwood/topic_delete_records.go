@@ -1,0 +1,216 @@
+package main
+
+import (
+	"cmp"
+	"context"
+	"errors"
+	"fmt"
+	"io"
+	"slices"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
+	"cordwood/transport/client"
+)
+
+// recordDeletion is the change of one partition's log start offset.
+type recordDeletion struct {
+	Topic     string `json:"topic"`
+	Partition int32  `json:"partition"`
+	From      int64  `json:"from"`
+	To        int64  `json:"to"`
+	Status    string `json:"status"`          // planned, deleted, unchanged, failed, or unknown after a timeout
+	Error     string `json:"error,omitempty"` // name of the Kafka error
+	Message   string `json:"message,omitempty"`
+}
+
+type recordDeletionsView struct {
+	APIVersion string           `json:"apiVersion"`
+	Partitions []recordDeletion `json:"partitions"`
+}
+
+func (v *recordDeletionsView) table(w io.Writer, _ bool) {
+	fmt.Fprintln(w, "TOPIC\tPART\tOLD START\tNEW START\tOFFSETS\tSTATUS")
+	for _, p := range v.Partitions {
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%s\n", p.Topic, p.Partition, p.From, p.To, p.To-p.From, p.Status)
+	}
+}
+
+func (v *recordDeletionsView) names() (names []string) {
+	for _, p := range v.Partitions {
+		if p.Message == "" {
+			names = append(names, fmt.Sprintf("%s/%d", p.Topic, p.Partition))
+		}
+	}
+	return names
+}
+
+// summary says "up to", because compaction and transaction markers leave offsets without a record.
+func (v *recordDeletionsView) summary(targets []string) string {
+	var offsets int64
+	for _, p := range v.Partitions {
+		offsets += p.To - p.From
+	}
+	return fmt.Sprintf("deleting up to %s of %s", count(int(offsets), "record"), strings.Join(targets, ", "))
+}
+
+type deleteRecordsOptions struct {
+	targets     []string // TOPIC or TOPIC/PARTITION
+	before      startAt
+	dryRun, yes bool
+}
+
+func newTopicDeleteRecords(a *app) *cobra.Command {
+	var o deleteRecordsOptions
+	var before string
+	cmd := a.shaped(&cobra.Command{Use: "delete-records TOPIC[/PARTITION]... --before OFFSET",
+		Short: "Delete the oldest records of partitions, or all of them",
+		Long: `Delete the records before an offset, on all replicas. This cannot be undone. The topic, its configs and the offsets of the
+remaining records stay. Internal topics, and topics whose cleanup.policy lacks delete, are refused.
+
+--before takes end (all records), 47 (that offset), +5 (the first five), -5 (all but the last five), or @TIME (the first
+record at or after TIME: milliseconds since 1970, 2006-01-02T15:04:05Z, or -15m for a while ago). It is resolved in each
+partition before the confirmation, so records that arrive later are kept.`,
+		Example: "  cordwood topic delete-records orders --before @-24h --dry-run\n" +
+			"  cordwood topic delete-records orders/0 --before 1500\n  cordwood topic delete-records orders --before end --yes",
+		Args:              takes(1, -1, "one or more topics or partitions"),
+		ValidArgsFunction: a.completePartitions,
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			o.targets = args
+			if before == "" {
+				return usage("name the first record to keep with --before; --before end deletes all")
+			}
+			if a.watch > 0 {
+				return usage("delete-records does not take --watch")
+			}
+			if o.before, err = parseStart("--before", before, time.Now()); err != nil {
+				return err
+			}
+			return a.deleteRecords(cmd.Context(), &o)
+		}}, &recordDeletionsView{})
+	f := cmd.Flags()
+	f.StringVar(&before, "before", "", "First record to keep: an offset, +N, -N, @TIME, or end")
+	f.BoolVar(&o.dryRun, "dry-run", false, "Only show the new start offsets")
+	f.BoolVar(&o.yes, "yes", false, "Do not ask for confirmation")
+	return cmd
+}
+
+func (a *app) deleteRecords(ctx context.Context, o *deleteRecordsOptions) error {
+	v := &recordDeletionsView{APIVersion: apiVersion}
+	err := a.withClient(ctx, func(ctx context.Context, c *client.Client) (err error) {
+		v.Partitions, err = a.planDeletions(ctx, c, o)
+		return err
+	})
+	if err != nil {
+		return err
+	}
+	if o.dryRun {
+		return a.print(v)
+	}
+	if err := a.confirm(ctx, o.yes, v.summary(o.targets)); err != nil {
+		return err
+	}
+	return a.showResult(ctx, v, func(ctx context.Context, c *client.Client) (view, error) {
+		outcomes := requestDeletions(ctx, c, v.Partitions)
+		var failed []error
+		for i := range v.Partitions {
+			p := &v.Partitions[i]
+			if err := p.settle(outcomes[client.TopicPartition{Topic: p.Topic, Partition: p.Partition}]); err != nil {
+				failed = append(failed, err)
+			}
+		}
+		return a.result(v, "partition", len(v.Partitions), failed)
+	})
+}
+
+// planDeletions resolves --before in each partition.
+func (a *app) planDeletions(ctx context.Context, c *client.Client, o *deleteRecordsOptions) ([]recordDeletion, error) {
+	topics, err := a.targetPartitions(ctx, c, o.targets)
+	if err != nil {
+		return nil, err
+	}
+	var plan []recordDeletion
+	for _, topic := range sortedKeys(topics) {
+		partitions := slices.Sorted(slices.Values(topics[topic]))
+		starts, err := c.AllOffsets(ctx, topic, partitions, client.First)
+		if err != nil {
+			return nil, err
+		}
+		kept, err := startOffsets(ctx, c, topic, partitions, o.before)
+		if err != nil {
+			return nil, err
+		}
+		for _, p := range partitions {
+			// A reader is moved to the end instead. Here that would turn a typing error into the loss of every record.
+			if o.before.kind == 'a' && o.before.delta > kept[p] {
+				return nil, newFailure(exitRefused, "%s/%d ends at offset %d, before %d; --before end deletes all records",
+					topic, p, kept[p], o.before.delta)
+			}
+			plan = append(plan, recordDeletion{Topic: topic, Partition: p, From: starts[p], To: kept[p], Status: "planned"})
+		}
+	}
+	return plan, nil
+}
+
+// requestDeletions returns the error of each partition that failed. It retries until ctx ends, which is safe: the offsets are fixed.
+func requestDeletions(ctx context.Context, c *client.Client, plan []recordDeletion) map[client.TopicPartition]error {
+	failed := map[client.TopicPartition]error{}
+	pending := slices.DeleteFunc(slices.Clone(plan), func(p recordDeletion) bool { return p.To == p.From })
+	for len(pending) > 0 {
+		offsets := kadm.Offsets{}
+		for _, p := range pending {
+			offsets.Add(kadm.Offset{Topic: p.Topic, Partition: p.Partition, At: p.To})
+		}
+		responses, requestErr := kadm.NewClient(c.Client).DeleteRecords(ctx, offsets)
+		var again []recordDeletion
+		for _, p := range pending {
+			response, found := responses.Lookup(p.Topic, p.Partition)
+			err := response.Err
+			if !found {
+				err = cmp.Or(requestErr, errNoResponse)
+			}
+			failed[client.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = err
+			if err != nil && !isFinalRefusal(err) {
+				again = append(again, p)
+			}
+		}
+		pending = again
+		if len(pending) > 0 && !client.Pause(ctx, retryInterval) {
+			break
+		}
+	}
+	return failed
+}
+
+// isFinalRefusal reports whether a node has refused a request, and would do so again.
+func isFinalRefusal(err error) bool {
+	refusal, ok := errors.AsType[*kerr.Error](err)
+	return ok && !refusal.Retriable
+}
+
+// settle stores the outcome of the request, and returns the error to report.
+func (p *recordDeletion) settle(err error) error {
+	switch {
+	case err == nil && p.To == p.From:
+		p.Status = "unchanged"
+		return nil
+	case err == nil:
+		p.Status = "deleted"
+		return nil
+	case isFinalRefusal(err):
+		p.Status = "failed"
+	default: // the leader may have deleted them, and waited in vain for a follower
+		p.Status = "unknown"
+	}
+	err = fmt.Errorf("%s/%d: %w", p.Topic, p.Partition, err)
+	p.Error, p.Message = errorName(codeIn(err)), describe(err)
+	if errors.Is(err, kerr.PolicyViolation) {
+		return &failure{code: exitRefused, err: err,
+			hint: "records cannot be deleted from internal topics, read-only mirrors, or topics whose cleanup.policy lacks delete"}
+	}
+	return err
+}
