@@ -22,6 +22,7 @@ var requiredOperations = map[string]struct{ topic, group, cluster string }{
 	"topic create":         {topic: "create", cluster: "create"},
 	"topic alter":          {topic: "alter-configs", cluster: "alter"},
 	"topic delete":         {topic: "delete"},
+	"topic delete-records": {topic: "describe,delete"},
 	"topic add-partitions": {topic: "alter"},
 	"partition move":       {topic: "describe", cluster: "alter"},
 	"partition elect":      {topic: "describe", cluster: "alter"},
@@ -80,7 +81,7 @@ func (a *app) missingACLHint(ke *kerr.Error) string {
 	if ke == nil || a.running == nil {
 		return ""
 	}
-	command := strings.TrimPrefix(a.running.CommandPath(), "cordwood ")
+	command := commandName(a.running)
 	need := requiredOperations[command]
 	flags := aclFlags{users: []string{a.principalName()}}
 	var operations, name string

@@ -3,8 +3,10 @@ package main
 import (
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -19,6 +21,9 @@ const brokersVariable = "CORDWOOD_BROKERS"
 // defaultBrokers are where nodes listen for clients on this machine: one with the default configuration, and the three of the demo,
 // configs/local and docker-compose.yml.
 var defaultBrokers = []string{"localhost:19092", "localhost:29092", "localhost:31092"}
+
+// outputFormats are the values of --output.
+var outputFormats = []string{"table", "wide", "json", "yaml", "name", "help"}
 
 // app holds what all commands share: the streams and the global flags.
 type app struct {
@@ -43,7 +48,8 @@ type app struct {
 	running *cobra.Command // with its args
 	args    []string
 
-	seedsReported sync.Map // addresses that noteSeed has reported
+	seedsReported sync.Map    // addresses that noteSeed has reported
+	barShown      atomic.Bool // a progress bar is on the current line of standard error
 
 	parentPipe int // file descriptor of a pipe; the process ends at once when its other end is closed
 }
@@ -84,9 +90,7 @@ func splitBrokers(lists ...string) []string {
 }
 
 func (a *app) checkFlags(cmd *cobra.Command) error {
-	switch a.output {
-	case "table", "wide", "json", "yaml", "name", "help":
-	default:
+	if !slices.Contains(outputFormats, a.output) {
 		return usage(fmt.Sprintf("-o %s: write table, wide, json, yaml, name or help", a.output))
 	}
 	if a.timeout <= 0 {
@@ -105,7 +109,12 @@ func (a *app) checkFlags(cmd *cobra.Command) error {
 
 // note writes a line on standard error, unless -q.
 func (a *app) note(format string, args ...any) {
-	if !a.quiet {
-		fmt.Fprintln(a.err, visible(fmt.Sprintf(format, args...)))
+	if a.quiet {
+		return
 	}
+	line := visible(fmt.Sprintf(format, args...))
+	if a.barShown.Load() {
+		line = eraseLine + line
+	}
+	fmt.Fprintln(a.err, line)
 }

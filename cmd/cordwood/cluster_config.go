@@ -57,12 +57,12 @@ func newClusterConfig(a *app) *cobra.Command {
 overrides the cluster's, which overrides the configuration file. Changes are atomic and survive restarts.
 
 With --node and no change, show that node's effective value of every dynamic config. See docs/operate/configs.md.`,
-		Example: "  cordwood cluster config log.retention.ms=259200000 min.insync.replicas=2\n" +
+		Example: "  cordwood cluster config log.retention.ms=3d min.insync.replicas=2\n" +
 			"  cordwood cluster config --node 2 log.level=debug\n" +
 			"  cordwood cluster config --node 2 --unset log.level",
 		Args: takes(0, -1, "configs as key=value"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if o.set, err = keyValues("config", args); err != nil {
+			if o.set, err = keyValues("config", a.convertUnits(args)); err != nil {
 				return err
 			}
 			switch changes := len(o.set)+len(o.unset) > 0; {

@@ -64,7 +64,7 @@ func TestJSONIsAContract(t *testing.T) {
 func TestOutputHelpPrintsTheShapeWithoutACluster(t *testing.T) {
 	for _, args := range []string{"cluster info", "cluster watch", "cluster upgrade", "health", "node list", "topic describe", "topic list",
 		"topic safety", "topic latency", "topic users", "bench commit", "bench machine", "partition move", "partition elect", "partition history",
-		"topic create", "topic alter", "topic delete", "topic add-partitions",
+		"topic create", "topic alter", "topic delete", "topic add-partitions", "topic delete-records",
 		"node remove", "node info", "node drain", "group list", "group describe", "group why", "group reset", "group set", "group delete",
 		"produce", "consume", "audit", "verify", "config print", "config check", "errors", "version", "log dump", "log dump --records",
 		"log check", "cert dev", "txn list", "txn describe", "txn abort", "doctor", "debug bundle",
@@ -282,7 +282,7 @@ func TestExitCodes(t *testing.T) {
 		{"group why idle", exitOther, "not a Cordwood cluster, or an older version", nil},
 		{"group delete billing", exitUsage, "needs --yes", nil},
 		{"group reset billing --to beginning --yes", exitRefused, "group billing has a member: stop it first", nil},
-		{"group reset idle --to beginning", exitUsage, "(3 records to be read again, 0 to be skipped) needs --yes", nil},
+		{"group reset idle --to beginning", exitUsage, "(3 records to be read again, 0 to be skipped, not counting 1 partition", nil},
 		{"group reset idle orders/0 --shift-by 100 --dry-run", exitDone, "", nil},
 		{"group reset idle orders/7 --to end --yes", exitNotFound, "has no partition 7", nil},
 		{"group reset idle", exitUsage, "either --to or --shift-by", nil},

@@ -13,7 +13,7 @@ import (
 	"cordwood/transport/client"
 )
 
-// recordView is one record as JSON; the shape is that of log dump, plus topic and partition.
+// recordView is one record as JSON; the shape is that of log dump, plus topic, partition and encodings.
 type recordView struct {
 	Topic         string    `json:"topic"`
 	Partition     int32     `json:"partition"`
@@ -28,6 +28,10 @@ type recordView struct {
 	ProducerID    int64     `json:"producerId"`
 	ProducerEpoch int16     `json:"producerEpoch"`
 	Transactional bool      `json:"transactional"`
+
+	KeyEncoding     string      `json:"keyEncoding"` // utf8 or base64
+	ValueEncoding   string      `json:"valueEncoding"`
+	HeaderEncodings [][2]string `json:"headerEncodings"`
 }
 
 var codecNames = []string{"none", "gzip", "snappy", "lz4", "zstd"}
@@ -35,7 +39,8 @@ var codecNames = []string{"none", "gzip", "snappy", "lz4", "zstd"}
 func viewRecord(r *kgo.Record) recordView {
 	v := recordView{Topic: r.Topic, Partition: r.Partition, Offset: r.Offset, Timestamp: r.Timestamp.UnixMilli(), TimestampType: "create",
 		LeaderEpoch: r.LeaderEpoch, Codec: "unknown", Key: textOf(r.Key), Value: textOf(r.Value), Headers: [][2]text{},
-		ProducerID: r.ProducerID, ProducerEpoch: r.ProducerEpoch, Transactional: r.Attrs.IsTransactional()}
+		ProducerID: r.ProducerID, ProducerEpoch: r.ProducerEpoch, Transactional: r.Attrs.IsTransactional(),
+		KeyEncoding: encodingOf(r.Key), ValueEncoding: encodingOf(r.Value), HeaderEncodings: [][2]string{}}
 	if r.Attrs.TimestampType() == 1 {
 		v.TimestampType = "append"
 	}
@@ -44,6 +49,7 @@ func viewRecord(r *kgo.Record) recordView {
 	}
 	for _, h := range r.Headers {
 		v.Headers = append(v.Headers, [2]text{textOf([]byte(h.Key)), textOf(h.Value)})
+		v.HeaderEncodings = append(v.HeaderEncodings, [2]string{encodingOf([]byte(h.Key)), encodingOf(h.Value)})
 	}
 	return v
 }
@@ -73,6 +79,9 @@ Where to start (-O): beginning, end, 47 (that offset), +5 (five after the beginn
 Letters of -f: %t topic, %p partition, %o offset, %k key, %v or %s value, %K and %S their lengths (-1: none),
 %h headers, %T time of the record, %m the same in milliseconds since 1970, %e leader epoch, %% a percent sign;
 \n \t \r \0 \\ \xHH.
+
+-o json prints one object per record, which cordwood produce --input json replays. Bytes that are not UTF-8 appear as
+"base64:...", and keyEncoding, valueEncoding and headerEncodings say which those are.
 
 With -g the command reads as a member of a consumer group. It shares the partitions with the other members, and commits what it has
 printed. -O applies to partitions without a committed offset. -e stops when the group has read up to the current end.

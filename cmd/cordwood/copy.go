@@ -3,6 +3,7 @@ package main
 import (
 	"context"
 	"fmt"
+	"math"
 	"strings"
 	"time"
 
@@ -20,24 +21,30 @@ const (
 	maxParallel          = 64
 )
 
-// reportProgress prints a line at intervals until stop is called.
+// An estimate needs this much of a phase as evidence.
+const (
+	minEstimateFraction = 0.05
+	minEstimateTime     = 3 * time.Second
+)
+
+// reportProgress shows the progress of a copy until stop is called.
 func (a *app) reportProgress(ctx context.Context, m *logcopy.Meter) (stop func()) {
-	ctx, cancel := context.WithCancel(ctx)
-	done := make(chan struct{})
-	go func() {
-		defer close(done)
-		for client.Pause(ctx, copyProgressInterval) {
-			if p := m.Progress(); p.Fraction > 0 {
-				a.note("%s: %.0f%%, %s, about %s left", p.Phase, 100*p.Fraction, client.Bytes(p.Bytes), p.Left.Round(time.Second))
-			} else if p.Phase != "" {
-				a.note("%s", p.Phase)
-			}
-		}
-	}()
-	return func() {
-		cancel()
-		<-done
+	return a.pollProgress(ctx, copyProgressInterval, func() (float64, string) { return copyProgress(m.Progress()) })
+}
+
+func copyProgress(p logcopy.Progress) (fraction float64, text string) {
+	if p.Fraction <= 0 {
+		return unknownFraction, p.Phase
 	}
+	text = fmt.Sprintf("%s: %.0f%%, %s", p.Phase, math.Floor(100*p.Fraction), client.Bytes(p.Bytes))
+	if p.Fraction < minEstimateFraction || p.Fraction == 1 {
+		return p.Fraction, text
+	}
+	elapsed := time.Duration(float64(p.Left) * p.Fraction / (1 - p.Fraction))
+	if elapsed >= minEstimateTime {
+		text += fmt.Sprintf(", about %s left", max(time.Second, p.Left.Round(time.Second)))
+	}
+	return p.Fraction, text
 }
 
 // withCopyConn runs fn with a connection that has no overall time limit.

@@ -10,7 +10,8 @@
 //   - The result becomes a view, which output.go prints as a table, JSON or YAML, once or with --watch again and again.
 //   - An error ends in failure.go, which prints it with a hint and chooses the exit code. kafka_errors.go explains Kafka's errors.
 //
-// What several commands share is in a file named for its job, such as command.go, arguments.go, prompt.go, completion.go and format.go.
+// What several commands share is in a file named for its job, such as command.go, arguments.go, prompt.go, progress.go and format.go.
+// root.go applies conventions.go, config_units.go, completion_flags.go and help.go to the whole tree.
 //
 // The JSON of the views, the flags and the exit codes are contracts with scripts: add to them, never change them. The files in
 // testdata hold them; UPDATE_GOLDEN=1 go test rewrites them after a deliberate change.

@@ -7,7 +7,6 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
-	"github.com/spf13/pflag"
 
 	"cordwood/cluster/broker"
 	"cordwood/configs"
@@ -17,11 +16,11 @@ import (
 func newDocsCommand(a *app) *cobra.Command {
 	return &cobra.Command{
 		Use: "docs DIR", Short: "Write the reference pages of this version to a directory", Hidden: true, Args: takes(1, 1, "a directory"),
-		RunE: func(cmd *cobra.Command, args []string) error {
+		RunE: func(_ *cobra.Command, args []string) error {
 			if err := os.MkdirAll(args[0], 0o755); err != nil {
 				return err
 			}
-			pages, err := referencePages(cmd.Root())
+			pages, err := referencePages()
 			if err != nil {
 				return err
 			}
@@ -37,13 +36,13 @@ func newDocsCommand(a *app) *cobra.Command {
 }
 
 // referencePages returns the generated pages by file name.
-func referencePages(root *cobra.Command) (map[string]string, error) {
+func referencePages() (map[string]string, error) {
 	metrics, err := broker.Metrics()
 	if err != nil {
 		return nil, err
 	}
 	return map[string]string{
-		"settings.md": settingsPage(), "topic-settings.md": topicSettingsPage(), "commands.md": commandsPage(root), "errors.md": errorsPage(),
+		"settings.md": settingsPage(), "topic-settings.md": topicSettingsPage(), "commands.md": commandsPage(), "errors.md": errorsPage(),
 		"metrics.md": metricsPage(metrics), "broker-configs.md": brokerConfigsPage(),
 	}, nil
 }
@@ -109,45 +108,6 @@ func brokerConfigsPage() string {
 	}
 	b.WriteString("\nNext: [precedence and effects](../operate/configs.md), or the [topic configs](topic-settings.md).\n")
 	return b.String()
-}
-
-func commandsPage(root *cobra.Command) string {
-	var b strings.Builder
-	b.WriteString(generatedHeader + "# Commands\n\n`cordwood COMMAND --help` has the details. All commands take these flags:\n\n")
-	flagTable(&b, root.PersistentFlags())
-	b.WriteString("\n```\n" + exitCodes + "\n```\n")
-	var add func(c *cobra.Command)
-	add = func(c *cobra.Command) {
-		if c.Hidden || c.Name() == "help" || c.Name() == "completion" {
-			return
-		}
-		if !c.HasSubCommands() || c.HasParent() && c.LocalNonPersistentFlags().HasAvailableFlags() { // a mere group has no flags
-			fmt.Fprintf(&b, "\n## `%s`\n\n%s.\n", strings.TrimSuffix(c.UseLine(), " [flags]"), c.Short)
-			if c.LocalNonPersistentFlags().HasAvailableFlags() {
-				b.WriteString("\n")
-				flagTable(&b, c.LocalNonPersistentFlags())
-			}
-		}
-		for _, sub := range c.Commands() {
-			add(sub)
-		}
-	}
-	add(root)
-	return b.String()
-}
-
-func flagTable(b *strings.Builder, flags *pflag.FlagSet) {
-	b.WriteString("| flag | meaning |\n|---|---|\n")
-	flags.VisitAll(func(f *pflag.Flag) {
-		if f.Hidden || f.Name == "help" {
-			return
-		}
-		name := "--" + f.Name
-		if f.Shorthand != "" {
-			name = "-" + f.Shorthand + ", " + name
-		}
-		fmt.Fprintf(b, "| `%s` | %s |\n", name, cell(f.Usage))
-	})
 }
 
 func errorsPage() string {

@@ -5,16 +5,18 @@ import (
 	"net/http"
 	"os"
 	"path/filepath"
+	"regexp"
 	"strings"
 	"testing"
 
+	"github.com/spf13/cobra"
 	"github.com/stretchr/testify/require"
 
 	"cordwood/cluster/broker"
 )
 
 func TestReferencePagesAreUpToDate(t *testing.T) {
-	pages, err := referencePages(newRoot(&app{out: io.Discard, err: io.Discard}))
+	pages, err := referencePages()
 	require.NoError(t, err)
 	for name, want := range pages {
 		page, err := os.ReadFile(filepath.Join("../../docs/reference", name))
@@ -54,8 +56,33 @@ func requireDocumented(t *testing.T, address string) {
 }
 
 func TestCommandsPageListsRunnableParents(t *testing.T) {
-	page := commandsPage(newRoot(&app{}))
+	page := commandsPage()
 	for command, want := range map[string]bool{"cordwood torture": true, "cordwood topic": false, "cordwood": false} {
 		require.Equal(t, want, strings.Contains(page, "## `"+command+"`"), command)
 	}
+}
+
+func TestCommandsPageHasEveryFlagAndDefaultOfTheHelp(t *testing.T) {
+	page := commandsPage()
+	flagLine := regexp.MustCompile(`(?m)^  (?:-\w, |    )(--[\w-]+).*?(?:\(default "?\[?([^ ]*?)\]?"?\))?$`)
+	eachCommand(newRoot(&app{}), func(c *cobra.Command) {
+		if c.Hidden || onlyHoldsCommands(c) {
+			return
+		}
+		_, section, found := strings.Cut(page, "## `"+strings.TrimSuffix(c.UseLine(), " [flags]")+"`")
+		require.True(t, found, c.CommandPath())
+		section, _, _ = strings.Cut(section, "\n## ")
+		_, flags, _ := strings.Cut(cordwood(t, "", "", append(strings.Fields(commandName(c)), "--help")...).out, "\nFlags:\n")
+		for _, m := range flagLine.FindAllStringSubmatch(flags, -1) {
+			name, fallback := m[1], m[2]
+			if name == "--help" {
+				continue
+			}
+			row := regexp.MustCompile("(?m)^\\| `(?:-\\w, )?" + name + "[ `\\[].*").FindString(section)
+			require.NotEmpty(t, row, "%s %s", c.CommandPath(), name)
+			if fallback != "" && fallback != "-1" { // -1 stands for a default in words
+				require.Contains(t, row, "| `"+fallback+"` |", c.CommandPath())
+			}
+		}
+	})
 }

@@ -65,7 +65,7 @@ func textOf(b []byte) text {
 	}
 	s := string(b)
 	if !utf8.ValidString(s) {
-		s = "base64:" + base64.StdEncoding.EncodeToString(b)
+		s = base64Prefix + base64.StdEncoding.EncodeToString(b)
 	}
 	return &s
 }

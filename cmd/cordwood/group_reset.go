@@ -177,34 +177,15 @@ func (a *app) planReset(ctx context.Context, c *client.Client, o *resetOptions) 
 func (a *app) resetPartitions(
 	ctx context.Context, c *client.Client, o *resetOptions, committed map[client.TopicPartition]int64,
 ) (map[string][]int32, error) {
-	topics := map[string][]int32{}
-	if len(o.targets) == 0 {
-		for p := range committed {
-			topics[p.Topic] = append(topics[p.Topic], p.Partition)
-		}
-		if len(topics) == 0 {
-			return nil, usage(fmt.Sprintf("group %s has committed nothing: name the topics to begin in", o.group))
-		}
-		return topics, nil
+	if len(o.targets) > 0 {
+		return a.targetPartitions(ctx, c, o.targets)
 	}
-	for _, s := range o.targets {
-		topic, partition, err := partitionArg(s, true)
-		if err != nil {
-			return nil, err
-		}
-		var only []int32
-		if partition != client.AllPartitions {
-			only = []int32{partition}
-		}
-		partitions, err := a.partitionsOf(ctx, c, topic, only)
-		if err != nil {
-			return nil, err
-		}
-		for _, p := range partitions {
-			if !slices.Contains(topics[topic], p) {
-				topics[topic] = append(topics[topic], p)
-			}
-		}
+	topics := map[string][]int32{}
+	for p := range committed {
+		topics[p.Topic] = append(topics[p.Topic], p.Partition)
+	}
+	if len(topics) == 0 {
+		return nil, usage(fmt.Sprintf("group %s has committed nothing: name the topics to begin in", o.group))
 	}
 	return topics, nil
 }

@@ -40,13 +40,13 @@ func newGroupSet(a *app) *cobra.Command {
   consumer.assignment.interval.ms  minimum time between assignment changes
 
 The defaults of the last two are for thousands of members: smaller groups are faster.`,
-		Example: "  cordwood group set billing consumer.session.timeout.ms=10000\n" +
+		Example: "  cordwood group set billing consumer.session.timeout.ms=10s\n" +
 			"  cordwood group set billing --unset consumer.session.timeout.ms",
 		Args:              takes(1, -1, "a group, and settings as key=value"),
 		ValidArgsFunction: a.completeGroups,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			group := args[0]
-			settings, err := keyValues("setting", args[1:])
+			settings, err := keyValues("setting", a.convertUnits(args[1:]))
 			if err != nil {
 				return err
 			}

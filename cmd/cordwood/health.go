@@ -10,6 +10,7 @@ import (
 
 	"github.com/spf13/cobra"
 
+	"cordwood/fsm/metadata"
 	"cordwood/transport/client"
 )
 
@@ -57,9 +58,25 @@ func viewHealth(h *client.Health) *healthView {
 func viewReasons(reasons []client.Reason) []reasonView {
 	out := []reasonView{}
 	for _, r := range reasons {
+		r.Details = internalTopicsLast(r.Details)
 		out = append(out, reasonView{r, nextCommands[r.Kind], client.Runbook(r.Kind)})
 	}
 	return out
+}
+
+// internalTopicsLast moves the details about internal partitions to the end. They sort first by name, and would fill the short list.
+func internalTopicsLast(details []string) []string {
+	isInternal := func(detail string) bool {
+		topic, _, _ := strings.Cut(detail, "/")
+		return metadata.InternalTopic(topic)
+	}
+	sorted := slices.DeleteFunc(slices.Clone(details), isInternal)
+	for _, detail := range details {
+		if isInternal(detail) {
+			sorted = append(sorted, detail)
+		}
+	}
+	return sorted
 }
 
 func (v *healthView) table(w io.Writer, wide bool) {

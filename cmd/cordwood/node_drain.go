@@ -136,7 +136,9 @@ func (a *app) waitForDrain(ctx context.Context, o *drainOptions, v *drainView) e
 		return err
 	}
 	defer c.Close()
-	lastNote := time.Now()
+	progress := a.newProgress(time.Second)
+	defer progress.clear()
+	var dependents countdown
 	for deadline := time.Now().Add(o.waitFor); ; {
 		l, err := c.Leaving(ctx, o.node)
 		if err != nil {
@@ -151,14 +153,11 @@ func (a *app) waitForDrain(ctx context.Context, o *drainOptions, v *drainView) e
 			v.Exposed = append([]string{}, l.Exposed...)
 			return nil
 		}
-		if time.Since(lastNote) >= time.Second {
-			lastNote = time.Now()
-			away := ""
-			if len(l.Away) > 0 {
-				away = "; waiting for nodes that are down: " + client.IDList(l.Away)
-			}
-			a.note("node %d still leads %s; %d need it to accept acks=all%s", o.node, count(len(l.Leads), "partition"), len(l.Refuse), away)
+		text := fmt.Sprintf("node %d still leads %s; %d need it to accept acks=all", o.node, count(len(l.Leads), "partition"), len(l.Refuse))
+		if len(l.Away) > 0 {
+			text += "; waiting for nodes that are down: " + client.IDList(l.Away)
 		}
+		progress.update(dependents.fraction(int64(len(l.Leads)+len(l.Refuse))), text)
 		if !client.Pause(ctx, retryInterval) {
 			return ctx.Err()
 		}

@@ -3,10 +3,12 @@ package main
 import (
 	"context"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"time"
 
+	"cordwood/configs"
 	"cordwood/transport/client"
 )
 
@@ -35,8 +37,8 @@ func parseStart(flag, s string, now time.Time) (startAt, error) {
 		if ms, err := strconv.ParseInt(t, 10, 64); err == nil && ms >= 0 {
 			return startAt{'@', ms}, nil
 		}
-		if ago, err := time.ParseDuration(t); err == nil && ago < 0 {
-			return startAt{'@', now.Add(ago).UnixMilli()}, nil
+		if ago, err := configs.ParseDuration(strings.TrimPrefix(t, "-")); err == nil && ago > 0 && t[0] == '-' {
+			return startAt{'@', now.Add(-ago.Std()).UnixMilli()}, nil
 		}
 		for _, layout := range []string{time.RFC3339Nano, "2006-01-02T15:04:05", "2006-01-02"} {
 			if at, err := time.Parse(layout, t); err == nil {
@@ -78,6 +80,31 @@ func (a *app) partitionsOf(ctx context.Context, c *client.Client, topic string, 
 		all = append(all, int32(p))
 	}
 	return all, nil
+}
+
+// targetPartitions resolves arguments of the form TOPIC or TOPIC/PARTITION to partitions by topic.
+func (a *app) targetPartitions(ctx context.Context, c *client.Client, targets []string) (map[string][]int32, error) {
+	topics := map[string][]int32{}
+	for _, s := range targets {
+		topic, partition, err := partitionArg(s, true)
+		if err != nil {
+			return nil, err
+		}
+		var only []int32
+		if partition != client.AllPartitions {
+			only = []int32{partition}
+		}
+		partitions, err := a.partitionsOf(ctx, c, topic, only)
+		if err != nil {
+			return nil, err
+		}
+		for _, p := range partitions {
+			if !slices.Contains(topics[topic], p) {
+				topics[topic] = append(topics[topic], p)
+			}
+		}
+	}
+	return topics, nil
 }
 
 // startOffsets turns a start into an offset for each partition.

@@ -203,13 +203,8 @@ func operationFailure(err error) error {
 // followOperation notes the progress of an operation until it ends. It outlasts lost connections, since the operation does too.
 func (a *app) followOperation(ctx context.Context, c *client.Client, report *client.OperationReport) (view, error) {
 	began := report.Operation
-	var noted time.Time
-	note := func(text string) {
-		if time.Since(noted) >= progressInterval {
-			noted = time.Now()
-			a.note("%s", text)
-		}
-	}
+	progress := a.newProgress(progressInterval)
+	defer progress.clear()
 	for report.Operation.State == metadata.OperationRunning {
 		if !client.Pause(ctx, operationPollInterval) {
 			a.note("%s continues; --wait follows it again, and --cancel stops it", began.Title())
@@ -222,13 +217,13 @@ func (a *app) followOperation(ctx context.Context, c *client.Client, report *cli
 		case err != nil && codeOf(err) == exitUnauthorised:
 			return nil, err
 		case err != nil:
-			note("cannot get the progress; trying again: " + describe(err))
+			progress.update(unknownFraction, "cannot get the progress; trying again: "+describe(err))
 		case next.Operation == nil || next.Operation.ID < began.ID: // from a deposed controller
 		case next.Operation.ID > began.ID:
 			return nil, newFailure(exitPartial, "%s has ended, and another operation began before its outcome was read", began.Title())
 		default:
 			if report = next; report.Operation.State == metadata.OperationRunning {
-				note(operationProgress(report.Operation))
+				progress.update(operationFraction(report.Operation), operationProgress(report.Operation))
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"io"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -136,7 +137,7 @@ func (o *moveOptions) reassign(ctx context.Context, c *client.Client) error {
 	return err
 }
 
-// waitForMove waits until the reassignment ends, and notes the progress every second.
+// waitForMove waits until the reassignment ends, and shows the progress.
 func (a *app) waitForMove(ctx context.Context, o *moveOptions) (view, error) {
 	ctx, cancel := context.WithTimeout(ctx, o.waitFor)
 	defer cancel()
@@ -145,7 +146,9 @@ func (a *app) waitForMove(ctx context.Context, o *moveOptions) (view, error) {
 		return nil, err
 	}
 	defer c.Close()
-	lastNote := time.Time{}
+	progress := a.newProgress(time.Second)
+	defer progress.clear()
+	var behind countdown
 	for {
 		v, err := awaitMoveStatus(ctx, c, o)
 		switch {
@@ -157,17 +160,28 @@ func (a *app) waitForMove(ctx context.Context, o *moveOptions) (view, error) {
 		case err != nil:
 			return nil, err
 		}
-		if time.Since(lastNote) >= time.Second {
-			lastNote = time.Now()
-			for _, p := range v.Progress {
-				a.note("%s/%d: node %d is %s records behind%s", o.topic, o.partition, p.ID, intOrDash(p.Behind), pauseNote(p))
-			}
-		}
+		progress.update(v.progress(&behind))
 		if !client.Pause(ctx, retryInterval) {
 			return v, newFailure(exitUnreachable, "%s/%d is still moving to %s after %s; the move continues",
 				o.topic, o.partition, client.IDList(v.Target), o.waitFor)
 		}
 	}
+}
+
+// progress describes how far the new replicas are behind.
+func (v *moveView) progress(behind *countdown) (fraction float64, text string) {
+	var total int64
+	var replicas []string
+	for _, p := range v.Progress {
+		total += p.Behind
+		replicas = append(replicas, fmt.Sprintf("%s/%d: node %d is %s records behind%s",
+			v.Topic, v.Partition, p.ID, intOrDash(p.Behind), pauseNote(p)))
+	}
+	text = strings.Join(replicas, "; ")
+	if slices.ContainsFunc(v.Progress, func(p client.Progress) bool { return p.Behind < 0 }) {
+		return unknownFraction, text
+	}
+	return behind.fraction(total), text
 }
 
 // awaitMoveStatus retries moveStatus briefly, because the responding node may not have applied the change yet.

@@ -16,6 +16,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cordwood/transport/client"
 )
 
 // produceOptions are the flags of produce.
@@ -35,8 +37,12 @@ type produceOptions struct {
 	tombstone   bool
 	nullMarker  string
 	create      bool
+	input       string
+	separator   string // between key and value; empty: lines have no key
+	repartition bool
 
-	hasMarker bool // --null-marker was given, possibly empty
+	hasMarker bool            // --null-marker was given, possibly empty
+	leaders   *client.Leaders // of the topic, once it has been looked up
 	perSecond float64
 	acksCount int16 // 0, 1, -1 (all) or a count of 2 and more
 	header    []kgo.RecordHeader
@@ -79,13 +85,18 @@ func newProduceCommand(a *app) *cobra.Command {
 			"bytes of its value, padded to --size. Without --count each line of standard input is a record.\n\n" +
 			"A blank line is an empty value. To delete a key of a compacted topic, write a null value with --tombstone or --null-marker.\n" +
 			"Input that consists of blank lines alone also writes null values.\n\n" +
+			"With -K each line is a key, the separator and a value. With --input json each line is an object as consume -o json prints:\n" +
+			"\"value\", and optionally \"key\", \"headers\", \"timestamp\", \"partition\" and their encodings. The records get new offsets,\n" +
+			"and retention counts from their timestamps. Both formats skip blank lines and stop at the first malformed one.\n\n" +
 			"--acks N with N of 2 or more waits for N replicas. If N reaches both a majority and min.insync.replicas, it also waits for\n" +
 			"the commit, because under the isr rule a replica that lacks an uncommitted record may be elected. So with three replicas\n" +
 			"and the defaults, --acks 2 waits exactly as all does. To leave a slow replica behind safely, give the topic the quorum rule.\n\n" +
 			"A record with such a count has no sequence number, so it is not retried once it may have been written. With --acks 0 or 1\n" +
 			"a retry can write a record twice.",
 		Example: "  cordwood produce orders --count 2000 --rate 200/s --acks all --tag run1 --acked run1.acked\n" +
-			"  echo hello | cordwood produce orders -k greeting\n  cordwood produce orders -k greeting --tombstone",
+			"  echo hello | cordwood produce orders -k greeting\n  cordwood produce orders -k greeting --tombstone\n" +
+			"  echo alice:42 | cordwood produce orders -K :\n" +
+			"  cordwood consume orders -e -o json | cordwood produce orders-copy --input json",
 		ValidArgsFunction: a.completeTopics,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.topic = args[0]
@@ -102,11 +113,14 @@ func newProduceCommand(a *app) *cobra.Command {
 	f.StringVar(&o.tag, "tag", "", "Prefix of record ids (default: random)")
 	f.StringVar(&o.ackedFile, "acked", "", "File to append partition, offset and id of each acknowledged record to")
 	f.StringVarP(&o.key, "key", "k", "", "Key; {n} stands for the record's number")
+	f.StringVarP(&o.separator, "key-separator", "K", "", `Split each line into key and value at the first such text; \t is a tab`)
+	f.StringVar(&o.input, "input", inputLines, "Format of standard input: lines, or json as consume -o json prints")
+	f.BoolVar(&o.repartition, "repartition", false, "With --input json: choose partitions by key instead of keeping them")
 	f.BoolVar(&o.create, "create", false, "Create the topic with the cluster's defaults if it does not exist")
 	f.BoolVar(&o.tombstone, "tombstone", false, "Write one record, or --count records, with a null value; standard input is not read")
-	f.StringVar(&o.nullMarker, "null-marker", "", "Line of standard input that stands for a null value, such as NULL")
+	f.StringVar(&o.nullMarker, "null-marker", "", "Line of standard input, or with -K its key or value, that stands for null, such as NULL")
 	f.StringArrayVarP(&o.headers, "header", "H", nil, "Header, key=value; may be repeated")
-	f.Int32VarP(&o.partition, "partition", "p", -1, "Write to this partition only")
+	f.Int32VarP(&o.partition, "partition", "p", -1, "Write to this partition only (default: chosen by key)")
 	f.StringVar(&o.compression, "compression", "none", "none, gzip, snappy, lz4 or zstd")
 	f.DurationVar(&o.delivery, "delivery-timeout", 2*time.Minute, "Longest wait for an acknowledgement; then produce gives up")
 	return cmd
@@ -154,6 +168,9 @@ func (o *produceOptions) check(cmd *cobra.Command) error {
 		return usage(fmt.Sprintf("--compression %s: write none, gzip, snappy, lz4 or zstd", o.compression))
 	}
 	if err := o.checkNulls(cmd); err != nil {
+		return err
+	}
+	if err := o.checkInput(cmd); err != nil {
 		return err
 	}
 	headers, err := keyValues("-H", o.headers)
@@ -212,12 +229,15 @@ func (a *app) produce(ctx context.Context, o *produceOptions) error {
 	defer cancel(nil)
 	t := newTally(o, acked, cancel)
 	watch.Go(func() { t.watch(run) })
-	progress := a.progress(t, o.count == 0 && terminal(a.in), o.count)
+	stopProgress := func() {}
+	if typed := o.count == 0 && terminal(a.in); !typed { // it would write over what is typed
+		stopProgress = a.pollProgress(ctx, produceLineInterval, t.progress)
+	}
 	sendErr := a.sendAll(run, o, s, t)
 	finishErr := s.finish(run)
 	sendErr = cmp.Or(context.Cause(run), sendErr) // the run may have been ended after the last record was sent
 	s.close()
-	progress.stop()
+	stopProgress()
 	if err := acked.close(); err != nil {
 		return err
 	}
@@ -245,7 +265,7 @@ func (a *app) produce(ctx context.Context, o *produceOptions) error {
 func (a *app) sendAll(ctx context.Context, o *produceOptions, s sink, t *tally) error {
 	next := o.generator()
 	if o.count == 0 {
-		next = a.lineReader(ctx, o)
+		next = a.inputReader(ctx, o)
 	}
 	pace := newPacer(o.perSecond)
 	for n := int64(0); o.count == 0 || n < o.count; n++ {

@@ -22,15 +22,33 @@ const (
 // countSink produces with acks of 2 and more, which the library's producer does not support. It encodes its own batches and
 // sends one at a time per partition, which keeps the order. It retries a batch only if the node cannot have written it.
 type countSink struct {
-	c             *client.Client
-	opt           *produceOptions
-	topicID       [16]byte
-	partitions    []chan countRecord
-	byKey         kgo.TopicPartitioner
-	nextPartition int32 // partition of the next record without a key
-	workers       sync.WaitGroup
-	stop          context.CancelFunc // fails what the workers still hold
-	serial        sync.Mutex         // done is called from one goroutine at a time
+	c           *client.Client
+	opt         *produceOptions
+	topicID     [16]byte
+	partitions  []chan countRecord
+	partitioner *partitioner
+	workers     sync.WaitGroup
+	stop        context.CancelFunc // fails what the workers still hold
+	serial      sync.Mutex         // done is called from one goroutine at a time
+}
+
+// partitioner chooses partitions by key as Kafka's clients do, and in turn for records without one.
+type partitioner struct {
+	byKey       kgo.TopicPartitioner
+	count, next int
+}
+
+func newPartitioner(topic string, partitions int) *partitioner {
+	return &partitioner{byKey: kgo.StickyKeyPartitioner(nil).ForTopic(topic), count: partitions}
+}
+
+func (p *partitioner) choose(r *kgo.Record) int32 {
+	if r.Key != nil {
+		return int32(p.byKey.Partition(r, p.count))
+	}
+	chosen := p.next
+	p.next = (p.next + 1) % p.count
+	return int32(chosen)
 }
 
 type countRecord struct {
@@ -40,7 +58,7 @@ type countRecord struct {
 
 func newCountSink(c *client.Client, o *produceOptions, leaders *client.Leaders) *countSink {
 	ctx, stop := context.WithCancel(context.Background())
-	s := &countSink{c: c, opt: o, topicID: leaders.TopicID, byKey: kgo.StickyKeyPartitioner(nil).ForTopic(o.topic), stop: stop}
+	s := &countSink{c: c, opt: o, topicID: leaders.TopicID, partitioner: newPartitioner(o.topic, len(leaders.Nodes)), stop: stop}
 	for p := range leaders.Nodes {
 		queue := make(chan countRecord, countQueue)
 		s.partitions = append(s.partitions, queue)
@@ -52,14 +70,12 @@ func newCountSink(c *client.Client, o *produceOptions, leaders *client.Leaders) 
 
 // send puts the record into its partition's queue; it waits while that is full.
 func (s *countSink) send(ctx context.Context, r *kgo.Record, done func(*kgo.Record, error)) {
-	switch {
-	case s.opt.partition >= 0:
-	case r.Key != nil:
-		r.Partition = int32(s.byKey.Partition(r, len(s.partitions)))
-	default:
-		r.Partition, s.nextPartition = s.nextPartition, (s.nextPartition+1)%int32(len(s.partitions))
+	if r.Partition < 0 {
+		r.Partition = s.partitioner.choose(r)
 	}
-	r.Timestamp = time.Now().Truncate(time.Millisecond)
+	if r.Timestamp.IsZero() {
+		r.Timestamp = time.Now().Truncate(time.Millisecond)
+	}
 	select {
 	case s.partitions[r.Partition] <- countRecord{r, done}:
 	case <-ctx.Done():

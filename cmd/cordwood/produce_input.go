@@ -4,40 +4,171 @@ import (
 	"bufio"
 	"bytes"
 	"context"
+	"errors"
 	"fmt"
 	"io"
+	"slices"
+	"strings"
 
+	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/configs/textfile"
+	"cordwood/transport/client"
 )
 
 // lineMax bounds one line of standard input.
 const lineMax = 64 << 20
 
-// lineReader reads standard input line by line. Reading stops permanently when ctx ends.
-func (a *app) lineReader(ctx context.Context, o *produceOptions) func(int64) (*kgo.Record, error) {
-	values := make(chan []byte)
+// Values of --input.
+const (
+	inputLines = "lines"
+	inputJSON  = "json"
+)
+
+// checkInput validates --input and -K.
+func (o *produceOptions) checkInput(cmd *cobra.Command) error {
+	given := cmd.Flags().Changed
+	o.separator = strings.ReplaceAll(o.separator, `\t`, "\t")
+	var format string
+	var excluded []string
+	switch {
+	case o.input != inputLines && o.input != inputJSON:
+		return usage(fmt.Sprintf("--input %s: write lines or json", o.input))
+	case o.repartition && (o.input != inputJSON || o.partition >= 0):
+		return usage("--repartition needs --input json, and excludes -p")
+	case o.input == inputJSON:
+		format, excluded = "--input json", []string{"key-separator", "key", "count", "size", "tombstone", "null-marker", "tag", "acked"}
+	case given("key-separator") && o.separator == "":
+		return usage("--key-separator is empty")
+	case given("key-separator"):
+		format, excluded = "--key-separator", []string{"key", "count", "size", "tombstone"}
+	}
+	if i := slices.IndexFunc(excluded, given); i >= 0 {
+		return usage(fmt.Sprintf("%s and --%s exclude each other", format, excluded[i]))
+	}
+	return nil
+}
+
+// inputReader returns the records of standard input one by one. Reading stops permanently when ctx ends.
+func (a *app) inputReader(ctx context.Context, o *produceOptions) func(int64) (*kgo.Record, error) {
+	records := make(chan *kgo.Record)
 	var readErr error
 	go func() { // ends with standard input, with ctx, or with the process while it waits for input
-		defer close(values)
-		readErr = o.readValues(ctx, a.in, values)
-	}()
-	return func(n int64) (*kgo.Record, error) {
-		select {
-		case value, ok := <-values:
-			switch {
-			case !ok && readErr != nil:
-				return nil, fmt.Errorf("standard input: %w", readErr)
-			case !ok:
-				return nil, io.EOF
-			case n == 0 && (bytes.HasPrefix(value, []byte("\xff\xfe")) || bytes.HasPrefix(value, []byte("\xfe\xff"))):
-				a.note("warning: standard input looks like UTF-16, and values are stored byte for byte; convert text with iconv -f UTF-16 -t UTF-8")
+		defer close(records)
+		var n int64
+		send := func(r *kgo.Record) {
+			select {
+			case records <- r:
+			case <-ctx.Done():
 			}
-			return o.record(n, o.id(n), value), nil
+			n++
+		}
+		switch {
+		case o.input == inputJSON:
+			readErr = readRecords(ctx, a.in, o.jsonParser(), send)
+		case o.separator != "":
+			readErr = readRecords(ctx, a.in, func(line []byte) (*kgo.Record, error) { return o.keyedRecord(n, line) }, send)
+		default:
+			readErr = o.readValues(ctx, a.in, func(value []byte) {
+				if n == 0 && isUTF16(value) {
+					a.note("warning: standard input looks like UTF-16, and values are stored byte for byte; " + iconvHint)
+				}
+				send(o.record(n, o.id(n), value))
+			})
+		}
+	}()
+	return func(int64) (*kgo.Record, error) {
+		select {
+		case r, ok := <-records:
+			switch {
+			case ok:
+				return r, nil
+			case readErr != nil:
+				return nil, fmt.Errorf("standard input: %w", readErr)
+			}
+			return nil, io.EOF
 		case <-ctx.Done():
 			return nil, ctx.Err()
 		}
+	}
+}
+
+const iconvHint = "convert text with iconv -f UTF-16 -t UTF-8"
+
+func isUTF16(start []byte) bool {
+	return bytes.HasPrefix(start, []byte("\xff\xfe")) || bytes.HasPrefix(start, []byte("\xfe\xff"))
+}
+
+// readRecords parses and sends each line that is not blank. A malformed line ends the input, so that the user can continue from there.
+func readRecords(ctx context.Context, in io.Reader, parse func(line []byte) (*kgo.Record, error), send func(*kgo.Record)) error {
+	number, sent := 1, 0
+	malformed := func(err error) error {
+		if sent == 0 {
+			return newFailure(exitUsage, "line %d: %v", number, err)
+		}
+		f := newFailure(exitPartial, "line %d: %v", number, err)
+		f.hint = fmt.Sprintf("the lines before it were sent; correct it, and continue with tail -n +%d", number)
+		return f
+	}
+	lines := scanLines(in)
+	for ; ctx.Err() == nil && lines.Scan(); number++ {
+		line := lines.Bytes()
+		if number == 1 && isUTF16(line) {
+			return malformed(errors.New("it looks like UTF-16; " + iconvHint))
+		}
+		r, err := parse(line)
+		switch {
+		case err == nil:
+			send(r)
+			sent++
+		case len(bytes.TrimSpace(line)) > 0:
+			return malformed(err)
+		}
+	}
+	if errors.Is(lines.Err(), bufio.ErrTooLong) {
+		return malformed(fmt.Errorf("it is longer than %s", client.Bytes(lineMax)))
+	}
+	return lines.Err()
+}
+
+// keyedRecord splits a line at the first separator.
+func (o *produceOptions) keyedRecord(n int64, line []byte) (*kgo.Record, error) {
+	key, value, found := bytes.Cut(line, []byte(o.separator))
+	if !found {
+		return nil, fmt.Errorf("it has no key separator %q", o.separator)
+	}
+	field := func(b []byte) []byte {
+		if o.hasMarker && string(b) == o.nullMarker {
+			return nil
+		}
+		return append([]byte{}, b...)
+	}
+	r := o.record(n, o.id(n), field(value))
+	r.Key = field(key)
+	return r, nil
+}
+
+// jsonParser returns a function that decodes a line, and gives the record a partition of the topic.
+func (o *produceOptions) jsonParser() func(line []byte) (*kgo.Record, error) {
+	partitions := len(o.leaders.Nodes)
+	partitioner := newPartitioner(o.topic, partitions)
+	return func(line []byte) (*kgo.Record, error) {
+		r, err := decodeRecord(line)
+		if err != nil {
+			return nil, err
+		}
+		r.Topic, r.Headers = o.topic, append(r.Headers, o.header...)
+		switch {
+		case o.partition >= 0:
+			r.Partition = o.partition
+		case o.repartition || r.Partition < 0:
+			r.Partition = partitioner.choose(r)
+		case int(r.Partition) >= partitions:
+			return nil, fmt.Errorf("it is for partition %d, and %s has %s: add partitions, or pass --repartition",
+				r.Partition, o.topic, count(partitions, "partition"))
+		}
+		return r, nil
 	}
 }
 
@@ -45,14 +176,10 @@ func (a *app) lineReader(ctx context.Context, o *produceOptions) func(int64) (*k
 //
 // Scripts delete a key by piping in a blank line, but a stray blank line among data must not delete anything. So leading blank lines
 // are held back until it is known whether anything else follows.
-func (o *produceOptions) readValues(ctx context.Context, in io.Reader, values chan<- []byte) error {
+func (o *produceOptions) readValues(ctx context.Context, in io.Reader, emit func(value []byte)) error {
 	send := func(value []byte, times int) {
 		for range times {
-			select {
-			case values <- value:
-			case <-ctx.Done():
-				return
-			}
+			emit(value)
 		}
 	}
 	lines := scanLines(in)

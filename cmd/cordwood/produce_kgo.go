@@ -38,6 +38,7 @@ func (a *app) openSink(ctx context.Context, o *produceOptions) (sink, error) {
 		c.Close()
 		return nil, err
 	}
+	o.leaders = leaders
 	if o.acksCount >= 2 {
 		return newCountSink(c, o, leaders), nil
 	}
@@ -71,7 +72,6 @@ func (a *app) createMissingTopic(ctx context.Context, c *client.Client, topic st
 func (o *produceOptions) producerOptions() []kgo.Opt {
 	opts := []kgo.Opt{
 		kgo.ProduceRequestTimeout(produceTimeout),
-		kgo.RecordDeliveryTimeout(o.delivery),
 		kgo.RetryTimeout(o.delivery),
 		kgo.MaxBufferedRecords(bufferedRecords),
 		kgo.MaxBufferedBytes(bufferedBytes),
@@ -79,8 +79,12 @@ func (o *produceOptions) producerOptions() []kgo.Opt {
 		kgo.ProducerLinger(0),
 		kgo.UnknownTopicRetries(-1),
 	}
+	// The library measures this timeout from a record's timestamp, so it would fail replayed records at once. tally.watch covers them.
+	if o.input != inputJSON {
+		opts = append(opts, kgo.RecordDeliveryTimeout(o.delivery))
+	}
 	switch {
-	case o.partition >= 0:
+	case o.partition >= 0 || o.input == inputJSON:
 		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
 	case o.perSecond > 0:
 		opts = append(opts, kgo.RecordPartitioner(spread()))

@@ -154,56 +154,15 @@ func (a *ackedFile) close() error {
 	return a.f.Close()
 }
 
-// progressLine shows how far produce is, until stop.
-type progressLine struct {
-	quit, ended chan struct{}
-}
+// produceLineInterval is the time between progress lines, without a terminal.
+const produceLineInterval = 5 * time.Second
 
-const (
-	redrawEvery = 200 * time.Millisecond // on a terminal
-	lineEvery   = 5 * time.Second        // elsewhere
-)
-
-// progress shows nothing while records are typed on a terminal: it would write over them.
-func (a *app) progress(t *tally, typed bool, total int64) *progressLine {
-	p := &progressLine{quit: make(chan struct{}), ended: make(chan struct{})}
-	go func() {
-		defer close(p.ended)
-		if a.quiet || typed {
-			return
-		}
-		every, live := lineEvery, terminal(a.err)
-		if live {
-			every = redrawEvery
-		}
-		tick := time.NewTicker(every)
-		defer tick.Stop()
-		for {
-			select {
-			case <-p.quit:
-				if live {
-					fmt.Fprint(a.err, "\r\x1b[K")
-				}
-				return
-			case <-tick.C:
-				_, ok, failed := t.counts()
-				line := fmt.Sprintf("produced %d", ok)
-				if total > 0 {
-					line += fmt.Sprintf("/%d", total)
-				}
-				line += "  " + count(int(failed), "error")
-				if live {
-					fmt.Fprint(a.err, "\r"+line+"\x1b[K")
-				} else {
-					fmt.Fprintln(a.err, line)
-				}
-			}
-		}
-	}()
-	return p
-}
-
-func (p *progressLine) stop() {
-	close(p.quit)
-	<-p.ended
+// progress describes the run so far.
+func (t *tally) progress() (fraction float64, text string) {
+	_, ok, failed := t.counts()
+	errorCount := count(int(failed), "error")
+	if t.opt.count == 0 {
+		return unknownFraction, fmt.Sprintf("produced %d  %s", ok, errorCount)
+	}
+	return float64(ok+failed) / float64(t.opt.count), fmt.Sprintf("produced %d/%d  %s", ok, t.opt.count, errorCount)
 }

@@ -5,7 +5,9 @@ import (
 	"fmt"
 	"io"
 	"os"
+	"strings"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"golang.org/x/sys/unix"
@@ -40,4 +42,21 @@ func TestProduceDoesNotWriteOverWhatIsTyped(t *testing.T) {
 	var seen bytes.Buffer
 	_, _ = io.Copy(&seen, person) // ends with an error: the other end is closed
 	require.Equal(t, "one\r\ntwo\r\n", seen.String())
+}
+
+func TestProgressIsABarOnATerminal(t *testing.T) {
+	person, program := openTerminal(t)
+	require.NoError(t, unix.IoctlSetWinsize(int(program.Fd()), unix.TIOCSWINSZ, &unix.Winsize{Row: 24, Col: 60}))
+	a := &app{err: program}
+	p := a.newProgress(time.Hour)
+	p.interval = 0
+	p.update(0.5, "a description\x1b that is too long for so narrow a terminal")
+	a.note("a note")
+	p.clear()
+	require.NoError(t, program.Close())
+	var seen bytes.Buffer
+	_, _ = io.Copy(&seen, person) // ends with an error: the other end is closed
+	require.Contains(t, seen.String(), " 50% [=========>..........]")
+	require.Contains(t, seen.String(), "a description\uFFFD that is too …")
+	require.True(t, strings.HasSuffix(seen.String(), eraseLine+"a note\r\n"+eraseLine), "%q", seen.String())
 }

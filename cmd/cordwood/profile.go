@@ -90,13 +90,7 @@ func newProfileCurrent(a *app) *cobra.Command {
 
 func newProfileUse(a *app) *cobra.Command {
 	return &cobra.Command{Use: "use NAME", Short: "Set the current profile", Args: takes(1, 1, "the name of a profile"),
-		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
-			f, err := a.profiles()
-			if err != nil {
-				return nil, cobra.ShellCompDirectiveNoFileComp
-			}
-			return sortedKeys(f.Profiles), cobra.ShellCompDirectiveNoFileComp
-		},
+		ValidArgsFunction: a.completeProfiles,
 		RunE: func(_ *cobra.Command, args []string) error {
 			f, err := a.profiles()
 			if err != nil {

@@ -13,10 +13,9 @@ const exitCodes = `Exit codes:
 
 func newRoot(a *app) *cobra.Command {
 	root := &cobra.Command{
-		Use:   "cordwood",
-		Short: "A replicated log database that speaks the Kafka protocol",
-		Long: "A replicated log database that speaks the Kafka protocol.\n\n" +
-			exitCodes,
+		Use:           "cordwood",
+		Short:         "A replicated log database that speaks the Kafka protocol",
+		Long:          "A replicated log database that speaks the Kafka protocol.",
 		SilenceUsage:  true,
 		SilenceErrors: true,
 		// So --user before a command is the SASL user, even if the command has a --user of its own.
@@ -39,13 +38,20 @@ func newRoot(a *app) *cobra.Command {
 		newDocsCommand(a),
 		newDoctorCommand(a), newDebugCommand(a),
 	)
+	root.SetUsageTemplate(usageTemplate)
+	eachCommand(root, addStandardVerbs)
+	eachCommand(root, addYesShorthand)
 	acceptKafkaFlags(root)
+	a.registerCompletions(root)
 	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
 		a.running, a.args = cmd, args
 		if a.parentPipe > 0 {
 			go exitWithParent(a.parentPipe)
 		}
-		return a.checkFlags(cmd)
+		if err := a.checkFlags(cmd); err != nil {
+			return err
+		}
+		return a.convertConfigFlag(cmd)
 	}
 	return root
 }

@@ -32,6 +32,8 @@ type topicDone struct {
 	err error
 }
 
+const topicConfigUsage = "Topic setting, key=value, with units as in retention.ms=7d or segment.bytes=1GiB; may be repeated"
+
 // statusExists is the outcome of create --if-not-exists for a topic that was there already.
 const statusExists = "exists"
 
@@ -104,7 +106,7 @@ func doneOf(c client.TopicResult, status string) topicDone {
 func newTopicCommand(a *app) *cobra.Command {
 	return group("topic", "Create, inspect, change and delete topics", []string{"topics"},
 		newTopicCreate(a), newTopicList(a), newTopicDescribe(a), newTopicSafety(a), newTopicLatency(a), newTopicUsers(a),
-		newTopicAlter(a), newTopicDelete(a), newAddPartitions(a))
+		newTopicAlter(a), newTopicDelete(a), newTopicDeleteRecords(a), newAddPartitions(a))
 }
 
 func newTopicCreate(a *app) *cobra.Command {
@@ -114,7 +116,7 @@ func newTopicCreate(a *app) *cobra.Command {
 	var commit commitFlags
 	var dryRun, ifNotExists bool
 	cmd := a.shaped(&cobra.Command{Use: "create NAME...", Short: "Create topics", Args: takes(1, -1, "one or more topic names"),
-		Example: "  cordwood topic create orders -p 3 -r 3 --acks quorum -c retention.ms=86400000",
+		Example: "  cordwood topic create orders -p 3 -r 3 --acks quorum -c retention.ms=7d -c segment.bytes=256MiB",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			settings, err := commit.with(configs)
 			if err != nil {
@@ -147,7 +149,7 @@ func newTopicCreate(a *app) *cobra.Command {
 	f.Int32VarP(&partitions, "partitions", "p", -1, "Number of partitions (default: the cluster's topics.partitions)")
 	f.Int16VarP(&replication, "replication", "r", -1,
 		"Replicas of each partition. Alias: --replication-factor (default: the cluster's topics.replication)")
-	f.StringArrayVarP(&configs, "config", "c", nil, "Topic setting, key=value; may be repeated")
+	f.StringArrayVarP(&configs, "config", "c", nil, topicConfigUsage)
 	commit.register(cmd)
 	f.BoolVar(&ifNotExists, "if-not-exists", false, "Succeed if a topic exists; it stays as it is, even if the other flags differ")
 	f.BoolVar(&dryRun, "dry-run", false, "Check without changing anything")

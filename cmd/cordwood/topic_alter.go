@@ -20,7 +20,7 @@ func newTopicAlter(a *app) *cobra.Command {
 	cmd := a.shaped(&cobra.Command{Use: "alter NAME...", Short: "Change settings of topics", Args: takes(1, -1, "one or more topic names"),
 		ValidArgsFunction: a.completeTopics,
 		Example: "  cordwood topic alter orders --acks quorum\n" +
-			"  cordwood topic alter orders -c retention.ms=3600000 --delete-config segment.bytes",
+			"  cordwood topic alter orders -c retention.ms=1h --delete-config segment.bytes",
 		RunE: func(cmd *cobra.Command, args []string) error {
 			settings, err := commit.with(sets)
 			if err != nil {
@@ -42,7 +42,7 @@ func newTopicAlter(a *app) *cobra.Command {
 			return a.alterTopics(cmd.Context(), args, &commit, settings, deletes, opt)
 		}}, &topicsDoneView{})
 	f := cmd.Flags()
-	f.StringArrayVarP(&sets, "config", "c", nil, "Topic setting, key=value; may be repeated")
+	f.StringArrayVarP(&sets, "config", "c", nil, topicConfigUsage)
 	commit.register(cmd)
 	f.IntVarP(&replication, "replication", "r", 0, "New replication factor; reassigns partitions with minimal data movement")
 	f.StringVar(&throttle, "throttle", defaultThrottle, "Bytes per second that each node may send, and receive, for --replication; or off")

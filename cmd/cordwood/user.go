@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -56,9 +57,9 @@ func newUserCommand(a *app) *cobra.Command {
 }
 
 func newUserList(a *app) *cobra.Command {
-	return &cobra.Command{Use: "list", Aliases: []string{"ls"}, Short: "List the users and their SASL mechanisms",
-		Args: takes(0, 0, "no arguments"),
-		RunE: func(cmd *cobra.Command, _ []string) error {
+	return &cobra.Command{Use: "list [NAME...]", Aliases: []string{"ls"}, Short: "List the users and their SASL mechanisms",
+		Args: takes(0, -1, "names of users"), ValidArgsFunction: a.completeUsers,
+		RunE: func(cmd *cobra.Command, names []string) error {
 			return a.showResult(cmd.Context(), &accountsView{}, func(ctx context.Context, c *client.Client) (view, error) {
 				all, err := c.Accounts(ctx)
 				if err != nil {
@@ -66,7 +67,14 @@ func newUserList(a *app) *cobra.Command {
 				}
 				v := &accountsView{APIVersion: apiVersion, Users: []accountView{}}
 				for _, u := range all {
-					v.Users = append(v.Users, accountView{u.Name, u.Super, append([]string{}, u.Mechanisms...)})
+					if len(names) == 0 || slices.Contains(names, u.Name) {
+						v.Users = append(v.Users, accountView{u.Name, u.Super, append([]string{}, u.Mechanisms...)})
+					}
+				}
+				for _, name := range names {
+					if !slices.Contains(v.names(), name) {
+						return nil, newFailure(exitNotFound, "there is no user %q", name)
+					}
 				}
 				return v, nil
 			})

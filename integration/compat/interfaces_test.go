@@ -22,9 +22,10 @@ import (
 )
 
 var (
-	flagLine   = regexp.MustCompile(`(?m)^  (-\w, |    )(--[\w-]+)( \w+)?`)
-	subcommand = regexp.MustCompile(`(?m)^  ([a-z][\w-]*) `)
-	jsonTag    = regexp.MustCompile(`json:"[^"]+"`)
+	flagLine    = regexp.MustCompile(`(?m)^  (-\w, |    )(--[\w-]+)( \w+)?`)
+	subcommand  = regexp.MustCompile(`(?m)^  ([a-z][\w-]*) `)
+	commandList = regexp.MustCompile(`(?m)^(\w+ Commands):$`)
+	jsonTag     = regexp.MustCompile(`json:"[^"]+"`)
 )
 
 func run(t *testing.T, args ...string) (string, error) {
@@ -60,8 +61,10 @@ func TestCommands(t *testing.T) {
 				lines = append(lines, flatten(name+" -o json ", shape)...)
 			}
 		}
-		for _, m := range subcommand.FindAllStringSubmatch(section(help, "Available Commands"), -1) {
-			visit(append(slices.Clone(path), m[1])...)
+		for _, list := range commandList.FindAllStringSubmatch(help, -1) {
+			for _, m := range subcommand.FindAllStringSubmatch(section(help, list[1]), -1) {
+				visit(append(slices.Clone(path), m[1])...)
+			}
 		}
 	}
 	visit()
