@@ -34,11 +34,14 @@ func (v *whyView) table(w io.Writer, _ bool) {
 		}
 		fmt.Fprintln(w, "\n"+heading+"\tLAG\tSINCE\tMEMBER\tLAST HEARTBEAT")
 		for _, s := range v.Still {
-			who, seen := "-", "-"
+			who, seen, since := "-", "-", ago(s.Since)
+			if s.Why == client.StillNoLeader { // the coordinator does not know when the leader failed
+				since = "-"
+			}
 			if s.Member.Member != "" {
 				who, seen = client.Name(s.Member), howLong(s.Silent)+" ago"
 			}
-			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", client.PartitionNames(s.Partitions), intOrDash(s.Unread), ago(s.Since), who, seen)
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", client.PartitionNames(s.Partitions), intOrDash(s.Unread), since, who, seen)
 		}
 	}
 	writeBlockers(w, v.Blockers, time.UnixMilli(v.Now))

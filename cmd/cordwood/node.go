@@ -6,10 +6,12 @@ import (
 	"fmt"
 	"io"
 	"strconv"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
 
+	"cordwood/fsm/metadata"
 	"cordwood/transport/client"
 )
 
@@ -46,7 +48,7 @@ func newNodeRemove(a *app) *cobra.Command {
 			}
 			return a.showResult(cmd.Context(), &nodeDoneView{}, func(ctx context.Context, c *client.Client) (view, error) {
 				if err := c.RemoveNode(ctx, id); err != nil {
-					return nil, removeFailure(err)
+					return nil, removeFailure(id, err)
 				}
 				return &nodeDoneView{apiVersion, id, "removed"}, nil
 			})
@@ -56,10 +58,14 @@ func newNodeRemove(a *app) *cobra.Command {
 }
 
 // removeFailure maps every rejection except an unknown node to exitRefused.
-func removeFailure(err error) error {
+func removeFailure(id int32, err error) error {
 	var refused *client.RefusedError
 	if errors.As(err, &refused) && !errors.Is(err, kerr.BrokerIDNotRegistered) {
-		return &failure{code: exitRefused, err: err}
+		f := &failure{code: exitRefused, err: err}
+		if strings.Contains(err.Error(), metadata.ErrHoldsReplicas.Error()) { // it shares its Kafka code with other causes
+			f.hint = fmt.Sprintf("cordwood node decommission %d moves its replicas and removes it; add a node first if too few would be left", id)
+		}
+		return f
 	}
 	return err
 }

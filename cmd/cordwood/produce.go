@@ -12,6 +12,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -41,11 +42,12 @@ type produceOptions struct {
 	separator   string // between key and value; empty: lines have no key
 	repartition bool
 
-	hasMarker bool            // --null-marker was given, possibly empty
-	leaders   *client.Leaders // of the topic, once it has been looked up
-	perSecond float64
-	acksCount int16 // 0, 1, -1 (all) or a count of 2 and more
-	header    []kgo.RecordHeader
+	hasMarker  bool            // --null-marker was given, possibly empty
+	leaders    *client.Leaders // of the topic, once it has been looked up
+	batchBytes atomic.Int32    // the topic's max.message.bytes; 0 unless it has been looked up
+	perSecond  float64
+	acksCount  int16 // 0, 1, -1 (all) or a count of 2 and more
+	header     []kgo.RecordHeader
 }
 
 // produceView is the summary of produce.
@@ -256,7 +258,11 @@ func (a *app) produce(ctx context.Context, o *produceOptions) error {
 	case finishErr != nil:
 		return a.explain(ctx, finishErr)
 	case firstErr != nil && v.Acknowledged > 0:
-		return newFailure(exitPartial, "%d of %s failed, the first with: %w", v.Failed, count(int(v.Sent), "record"), firstErr)
+		f := newFailure(exitPartial, "%d of %s failed, the first with: %w", v.Failed, count(int(v.Sent), "record"), firstErr)
+		f.hint = o.sizeHint(firstErr)
+		return f
+	case o.sizeHint(firstErr) != "":
+		return &failure{code: exitCodeUndecided, err: firstErr, hint: o.sizeHint(firstErr)}
 	}
 	return a.explain(ctx, firstErr)
 }

@@ -1,13 +1,18 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
+	"strconv"
+	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cordwood/fsm/metadata"
 	"cordwood/transport/client"
 )
 
@@ -16,6 +21,10 @@ const (
 	bufferedRecords = 10_000
 	bufferedBytes   = 64 << 20
 	interruptGrace  = 5 * time.Second // how long an interrupted run waits for in-flight records
+
+	minBatchBytes     = 512       // that the library accepts
+	defaultBatchBytes = 1_000_012 // that of the library
+	largeValueBytes   = 900_000   // may not fit into that, with key and headers
 )
 
 // openSink connects, checks that the topic exists and returns the sink for --acks.
@@ -42,7 +51,36 @@ func (a *app) openSink(ctx context.Context, o *produceOptions) (sink, error) {
 	if o.acksCount >= 2 {
 		return newCountSink(c, o, leaders), nil
 	}
+	if o.input == inputJSON || o.size > largeValueBytes {
+		o.lookUpBatchLimit(lookupCtx, c)
+	}
 	return &kgoSink{c: c}, nil
+}
+
+// lookUpBatchLimit lets batches be as large as the topic accepts. Other runs do not ask: a producer's ACLs rarely allow it, and each
+// denial is audited. If it fails, the default stays, and sizeHint explains that for a record that does not fit.
+func (o *produceOptions) lookUpBatchLimit(ctx context.Context, c *client.Client) {
+	topics, err := kadm.NewClient(c.Client).DescribeTopicConfigs(ctx, o.topic)
+	if err != nil || len(topics) != 1 {
+		return
+	}
+	for _, config := range topics[0].Configs {
+		if config.Key != metadata.SettingMaxMessageBytes {
+			continue
+		}
+		if limit, err := strconv.ParseInt(config.MaybeValue(), 10, 32); err == nil {
+			o.batchBytes.Store(int32(min(max(limit, minBatchBytes), bufferedBytes)))
+		}
+	}
+}
+
+// sizeHint returns a hint if the producer's own limit rejected a record. Raising max.message.bytes, the usual advice, does not help then.
+func (o *produceOptions) sizeHint(err error) string {
+	ownLimit := errors.Is(err, kerr.MessageTooLarge) && strings.Contains(err.Error(), "uncompressed_bytes") // the library's wording
+	if !ownLimit || o.batchBytes.Load() > 0 {
+		return ""
+	}
+	return "produce sends up to 1 MB; with --input json or --size, and permission to describe-configs, up to the topic's max.message.bytes"
 }
 
 // createMissingTopic creates a topic with the cluster's defaults, unless another client is faster, and waits until a node knows it.
@@ -76,6 +114,7 @@ func (o *produceOptions) producerOptions() []kgo.Opt {
 		kgo.MaxBufferedRecords(bufferedRecords),
 		kgo.MaxBufferedBytes(bufferedBytes),
 		kgo.ProducerBatchCompression(codecs[o.compression]),
+		kgo.ProducerBatchMaxBytesFn(func(string) int32 { return cmp.Or(o.batchBytes.Load(), defaultBatchBytes) }),
 		kgo.ProducerLinger(0),
 		kgo.UnknownTopicRetries(-1),
 	}

@@ -90,7 +90,7 @@ func (t *tally) done(r *kgo.Record, err error) {
 	}
 }
 
-var errNoResponse = errors.New("no node responds")
+var errNoResponse = errors.New("no response from the partition's leader")
 
 // counts returns sent, acknowledged and failed records so far.
 func (t *tally) counts() (sent, ok, failed int64) {

@@ -7,7 +7,9 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/transport/client/clienttest"
 )
@@ -47,6 +49,7 @@ func TestRecordsOnARealNode(t *testing.T) {
 	t.Parallel()
 	node, _ := serveNode(t, "")
 	t.Run("replay", func(t *testing.T) { testReplay(t, node) })
+	t.Run("large", func(t *testing.T) { testLargeRecord(t, node) })
 	t.Run("delete", func(t *testing.T) { testDeleteRecords(t, node) })
 }
 
@@ -80,6 +83,18 @@ func testReplay(t *testing.T, node string) {
 	r = cordwood(t, fake.Addr, printed.out, "produce", "copy", "--input", "json", "--acks", "2")
 	require.Zero(t, r.code, r.err)
 	require.Equal(t, want, fetchRecords(t, fake.Addr, "copy", len(records)))
+}
+
+// testLargeRecord follows the hints until a record of 2 MiB is stored.
+func testLargeRecord(t *testing.T, node string) {
+	value := strings.Repeat("x", 2<<20)
+	line := `{"value":"` + value + `"}`
+	require.Zero(t, cordwood(t, node, "", "topic", "create", "large", "-p", "1", "-r", "1").code)
+	require.Contains(t, cordwood(t, node, value, "produce", "large").err, "with --input json")
+	require.Contains(t, cordwood(t, node, line, "produce", "large", "--input", "json").err, "raise max.message.bytes")
+	require.Zero(t, cordwood(t, node, "", "topic", "alter", "large", "-c", "max.message.bytes=3MiB").code)
+	require.Zero(t, cordwood(t, node, line, "produce", "large", "--input", "json").code)
+	require.Equal(t, "2097152", cordwood(t, node, "", "consume", "large", "-e", "-f", "%S").out)
 }
 
 func testDeleteRecords(t *testing.T, node string) {
@@ -118,6 +133,11 @@ func testDeleteRecords(t *testing.T, node string) {
 func TestProduceParsesKeyedAndJSONLines(t *testing.T) {
 	t.Parallel()
 	f := clienttest.Start(t, "127.0.0.1:0")
+	f.Handle(kmsg.DescribeConfigs, func(r kmsg.Request) kmsg.Response { // a producer need not have this permission
+		resp := r.ResponseKind().(*kmsg.DescribeConfigsResponse)
+		resp.Resources = []kmsg.DescribeConfigsResponseResource{{ErrorCode: kerr.TopicAuthorizationFailed.Code}}
+		return resp
+	})
 	for name, c := range map[string]struct {
 		flags, in string
 		code      int

@@ -97,14 +97,18 @@ func (e *BusyGroupError) Error() string {
 
 func (e *BusyGroupError) Unwrap() error { return kerr.NonEmptyGroup }
 
-// Groups lists the groups of all coordinators. An unreachable node is a Gap.
+// Groups lists the groups of all coordinators. An unreachable node is a Gap, and so are groups that are changing coordinators.
 func (c *Client) Groups(ctx context.Context) ([]ListedGroup, error) {
 	out := []ListedGroup{}
 	responded, last := 0, error(nil)
-	for _, shard := range c.RequestSharded(ctx, kmsg.NewPtrListGroupsRequest()) {
+	var coverage listCoverage
+	for _, shard := range c.RequestSharded(ctx, coverage.request()) {
 		err := shard.Err
 		if err == nil {
 			err = Refused("", shard.Resp.(*kmsg.ListGroupsResponse).ErrorCode, nil)
+		}
+		if err == nil {
+			err = coverage.add(shard.Resp.(*kmsg.ListGroupsResponse))
 		}
 		if err != nil {
 			last = err
@@ -118,6 +122,9 @@ func (c *Client) Groups(ctx context.Context) ([]ListedGroup, error) {
 	}
 	if responded == 0 {
 		return nil, last
+	}
+	if err := coverage.check(); err != nil && last == nil {
+		c.gap(err, "some groups may be missing")
 	}
 	slices.SortFunc(out, func(a, b ListedGroup) int { return strings.Compare(a.Name, b.Name) })
 	return out, nil

@@ -12,7 +12,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cordwood/fsm/metadata"
 	"cordwood/transport/dialect"
 )
 
@@ -176,15 +175,11 @@ func (c *Client) allGroups(ctx context.Context) ([]Group, error) {
 // listTimeout bounds the retries while groups are deleted or change coordinators.
 const listTimeout = 3 * time.Second
 
-var errUnlisted = errors.New("no node coordinates its groups")
-
 // groupNames lists the groups of all coordinators. It is an error if some may be missing: errUnlisted while a partition of
 // metadata.OffsetsTopic is moving to another coordinator, or has none.
 func (c *Client) groupNames(ctx context.Context) (names []string, err error) {
-	req := kmsg.NewPtrListGroupsRequest()
-	req.UnknownTags.Set(dialect.TagListed, nil)
-	partitions, listed := 0, map[int32]bool{}
-	for _, shard := range c.RequestSharded(ctx, req) {
+	var coverage listCoverage
+	for _, shard := range c.RequestSharded(ctx, coverage.request()) {
 		if shard.Err != nil {
 			return nil, fmt.Errorf("groups of node %d are missing: %w", shard.Meta.NodeID, shard.Err)
 		}
@@ -195,23 +190,12 @@ func (c *Client) groupNames(ctx context.Context) (names []string, err error) {
 		for i := range resp.Groups {
 			names = append(names, resp.Groups[i].Group)
 		}
-		body, reported := dialect.Field(&resp.UnknownTags, dialect.TagListed)
-		if !reported { // there are no groups yet
-			continue
-		}
-		of, err := dialect.DecodeListedGroups(body)
-		if err != nil {
+		if err := coverage.add(resp); err != nil {
 			return nil, err
 		}
-		partitions = max(partitions, of.Partitions)
-		for _, p := range of.Listed {
-			listed[p] = true
-		}
 	}
-	for p := range int32(partitions) {
-		if !listed[p] {
-			return nil, fmt.Errorf("%s: %w", partitionName(metadata.OffsetsTopic, p), errUnlisted)
-		}
+	if err := coverage.check(); err != nil {
+		return nil, err
 	}
 	return names, nil
 }
