@@ -30,7 +30,7 @@ func commandsPage() string {
 		isShell := c.HasParent() && c.Parent().Name() == "completion"
 		switch {
 		case c.Name() == "completion":
-			b.WriteString("\n## `cordwood completion SHELL`\n\nPrint the completion script for `bash`, `zsh`, `fish` or `powershell`.\n")
+			fmt.Fprintf(&b, "\n## `%s SHELL`\n\nPrint the completion script for `bash`, `zsh`, `fish` or `powershell`.\n", c.CommandPath())
 		case !c.Hidden && !isShell && !onlyHoldsCommands(c):
 			describeCommand(&b, c)
 		}
