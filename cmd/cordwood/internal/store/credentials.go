@@ -43,8 +43,9 @@ func (o *S3Options) credentials(transport http.RoundTripper) (*credentials.Crede
 	}
 	switch auth {
 	case AuthStatic:
-		keys, err := o.staticKeys()
-		return credentials.NewStaticV4(keys.id, keys.secret, keys.token), err
+		source := credentials.New(staticProvider{o})
+		_, err := source.GetWithContext(nil)
+		return source, err
 	case AuthWebIdentity:
 		return o.webIdentity(&http.Client{Transport: transport})
 	case AuthInstanceRole:
@@ -56,6 +57,19 @@ func (o *S3Options) credentials(transport http.RoundTripper) (*credentials.Crede
 		}), nil
 	}
 	return nil, fmt.Errorf("--s3-auth must be %s, %s or %s", AuthStatic, AuthWebIdentity, AuthInstanceRole)
+}
+
+// staticProvider reads the keys again whenever they are marked as expired.
+type staticProvider struct{ options *S3Options }
+
+func (p staticProvider) IsExpired() bool { return false }
+
+func (p staticProvider) Retrieve() (credentials.Value, error) { return p.RetrieveWithCredContext(nil) }
+
+func (p staticProvider) RetrieveWithCredContext(*credentials.CredContext) (credentials.Value, error) {
+	keys, err := p.options.staticKeys()
+	return credentials.Value{AccessKeyID: keys.id, SecretAccessKey: keys.secret, SessionToken: keys.token,
+		SignerType: credentials.SignatureV4}, err
 }
 
 type staticKeys struct{ id, secret, token string }

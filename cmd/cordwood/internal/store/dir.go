@@ -2,6 +2,7 @@ package store
 
 import (
 	"context"
+	"crypto/rand"
 	"errors"
 	"io"
 	"io/fs"
@@ -70,6 +71,10 @@ func (d dir) Put(ctx context.Context, key string, parts ...[]byte) error {
 		}
 		partial := key + ".tmp"
 		f, err := root.OpenFile(partial, os.O_WRONLY|os.O_CREATE|os.O_EXCL, fileMode)
+		if errors.Is(err, fs.ErrExist) { // of a concurrent or killed write of this key
+			partial = key + "." + rand.Text() + ".tmp"
+			f, err = root.OpenFile(partial, os.O_WRONLY|os.O_CREATE|os.O_EXCL, fileMode)
+		}
 		if err != nil {
 			return err
 		}

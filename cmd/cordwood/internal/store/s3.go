@@ -13,6 +13,7 @@ import (
 	"strings"
 
 	"github.com/minio/minio-go/v7"
+	"github.com/minio/minio-go/v7/pkg/credentials"
 	"github.com/minio/minio-go/v7/pkg/encrypt"
 	"github.com/minio/minio-go/v7/pkg/s3utils"
 
@@ -37,8 +38,9 @@ type s3 struct {
 	bucket string
 	prefix string // empty, or ends with a slash
 
-	encryption encrypt.ServerSide // may be nil
-	transport  *watchedTransport
+	encryption  encrypt.ServerSide // may be nil
+	transport   *watchedTransport
+	credentials *credentials.Credentials
 }
 
 // openS3 opens bucket/prefix.
@@ -68,7 +70,9 @@ func openS3(location string, opt S3Options) (*s3, error) {
 	if !known {
 		return nil, errors.New("--s3-addressing must be auto, path or virtual-host")
 	}
-	s := &s3{bucket: bucket, prefix: prefix, transport: &watchedTransport{RoundTripper: transport}}
+	transport = transport.Clone()
+	transport.ResponseHeaderTimeout = 0 // the watchdog enforces the configured limit
+	s := &s3{bucket: bucket, prefix: prefix, credentials: creds, transport: &watchedTransport{RoundTripper: transport}}
 	if s.encryption, err = opt.encryption(); err != nil {
 		return nil, err
 	}
@@ -184,39 +188,13 @@ func (s *s3) get(ctx context.Context, key string, limit int64, opt minio.GetObje
 	return data, err
 }
 
-func (s *s3) List(ctx context.Context, dir string) ([]Entry, error) {
-	return s.list(ctx, dir+"/", true)
-}
-
-func (s *s3) Dirs(ctx context.Context) (names []string, err error) {
-	entries, err := s.list(ctx, "", false)
-	for _, e := range entries {
-		if name, ok := strings.CutSuffix(e.Key, "/"); ok {
-			names = append(names, name)
-		}
-	}
-	return names, err
-}
-
-func (s *s3) list(ctx context.Context, prefix string, recursive bool) (entries []Entry, err error) {
-	err = s.retry(ctx, func(ctx context.Context) error {
-		entries = nil
-		for o := range s.client.ListObjectsIter(ctx, s.bucket, minio.ListObjectsOptions{Prefix: s.prefix + prefix, Recursive: recursive}) {
-			if o.Err != nil {
-				return o.Err
-			}
-			if !recursive || !strings.HasSuffix(o.Key, "/") { // some tools store an empty object for each directory
-				entries = append(entries, Entry{strings.TrimPrefix(o.Key, s.prefix), o.Size, o.LastModified})
-			}
-		}
-		return ctx.Err() // a canceled listing ends without an error
-	})
-	return entries, err
-}
-
 func (s *s3) Delete(ctx context.Context, key string) error {
 	err := s.retry(ctx, func(ctx context.Context) error {
-		return s.client.RemoveObject(ctx, s.bucket, s.prefix+key, minio.RemoveObjectOptions{})
+		err := s.client.RemoveObject(ctx, s.bucket, s.prefix+key, minio.RemoveObjectOptions{})
+		if minio.ToErrorResponse(err).StatusCode == http.StatusOK { // some services respond with that instead of 204
+			return nil
+		}
+		return err
 	})
 	if errors.Is(err, fs.ErrNotExist) { // unlike S3, Google Cloud Storage reports that
 		return nil

@@ -8,9 +8,17 @@ import (
 	"io/fs"
 	"net"
 	"net/http"
+	"slices"
+	"strings"
+	"syscall"
 
 	"github.com/minio/minio-go/v7"
 )
+
+func credentialsRejected(err error) bool {
+	rejections := []string{"ExpiredToken", "InvalidToken", "InvalidTokenId", "InvalidAccessKeyId", "SignatureDoesNotMatch"}
+	return slices.Contains(rejections, minio.ToErrorResponse(err).Code)
+}
 
 // explain adds S3's error code, and maps an error to those of this package.
 func (s *s3) explain(err error) error {
@@ -38,9 +46,11 @@ func (s *s3) explainResponse(r minio.ErrorResponse) error {
 		return fmt.Errorf("%s: the object is in an archive storage class, and must be restored there first", r.Code)
 	}
 	switch status := r.StatusCode; {
+	case status == http.StatusInsufficientStorage, strings.HasSuffix(r.Code, "QuotaExceeded"):
+		return fmt.Errorf("%w: %s: %w", syscall.ENOSPC, r.Code, r)
 	case status == http.StatusForbidden, status == http.StatusUnauthorized: // the message may repeat parts of the credentials
 		return fmt.Errorf("%w: %s: check the S3 credentials and their policy", fs.ErrPermission, r.Code)
-	case status == http.StatusInsufficientStorage, status == http.StatusNotImplemented:
+	case status == http.StatusNotImplemented:
 	case status >= http.StatusInternalServerError, status == http.StatusTooManyRequests, status == http.StatusRequestTimeout,
 		r.Code == "RequestTimeout":
 		return fmt.Errorf("%w: %s: %w", ErrUnavailable, r.Code, r)

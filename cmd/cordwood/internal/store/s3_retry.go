@@ -45,6 +45,10 @@ func (s *s3) attempt(ctx context.Context, stallLimit time.Duration, call func(co
 	ctx, stop := watch(ctx, stallLimit)
 	defer stop()
 	err = call(ctx)
+	if credentialsRejected(err) { // they may have been rotated since they were read
+		s.credentials.Expire()
+		err = call(ctx)
+	}
 	if cause := context.Cause(ctx); err != nil && errors.Is(cause, ErrUnavailable) {
 		return true, cause
 	}
@@ -58,6 +62,9 @@ type watchedTransport struct {
 }
 
 func (t *watchedTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	if err := countPage(req); err != nil {
+		return nil, err
+	}
 	w := watchdogOf(req.Context())
 	if req.Body != nil && req.Body != http.NoBody {
 		req = req.Clone(req.Context())

@@ -1,4 +1,4 @@
-// Package store keeps immutable objects in a directory or in an S3 bucket. Keys are relative paths with slashes. Nothing relies on
+// Package store keeps objects in a directory or in an S3 bucket. Keys are relative paths with slashes. Nothing relies on
 // conditional writes, which not every S3 implementation honours: writers choose unique keys.
 package store
 
@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"strings"
+	"syscall"
 	"time"
 )
 
@@ -18,6 +19,9 @@ var (
 	ErrUnavailable = errors.New("the store is unavailable")
 	ErrTooLarge    = errors.New("the object is larger than expected")
 )
+
+// IsFull reports whether a write has failed for lack of space or quota.
+func IsFull(err error) bool { return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT) }
 
 // Entry describes one object.
 type Entry struct {

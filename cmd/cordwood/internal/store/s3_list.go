@@ -1,0 +1,88 @@
+package store
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"net/http"
+	"strings"
+
+	"github.com/minio/minio-go/v7"
+)
+
+func (s *s3) List(ctx context.Context, dir string) ([]Entry, error) {
+	return s.list(ctx, minio.ListObjectsOptions{Prefix: dir + "/", Recursive: true})
+}
+
+// Dirs looks into each prefix, because some services still list one whose objects are deleted.
+func (s *s3) Dirs(ctx context.Context) (names []string, err error) {
+	entries, err := s.list(ctx, minio.ListObjectsOptions{})
+	if err != nil {
+		return nil, err
+	}
+	for _, e := range entries {
+		name, isDir := strings.CutSuffix(e.Key, "/")
+		if !isDir || name == "" {
+			continue
+		}
+		first, err := s.list(ctx, minio.ListObjectsOptions{Prefix: e.Key, Recursive: true, MaxKeys: 1})
+		if err != nil {
+			return nil, err
+		}
+		watchdogOf(ctx).advance(1)
+		if len(first) > 0 {
+			names = append(names, name)
+		}
+	}
+	return names, nil
+}
+
+// list ends after opt.MaxKeys entries, if that is set.
+func (s *s3) list(ctx context.Context, opt minio.ListObjectsOptions) (entries []Entry, err error) {
+	opt.Prefix = s.prefix + opt.Prefix
+	err = s.retry(ctx, func(ctx context.Context) error {
+		entries = nil
+		for o := range s.client.ListObjectsIter(context.WithValue(ctx, pagesKey{}, pages{}), s.bucket, opt) {
+			if o.Err != nil {
+				return explainListing(o.Err)
+			}
+			if opt.Recursive && strings.HasSuffix(o.Key, "/") { // some tools store an empty object for each directory
+				continue
+			}
+			entries = append(entries, Entry{strings.TrimPrefix(o.Key, s.prefix), o.Size, o.LastModified})
+			if len(entries) == opt.MaxKeys {
+				break
+			}
+		}
+		return ctx.Err() // a canceled listing ends without an error
+	})
+	return entries, err
+}
+
+// explainListing makes a listing retriable that ends early, as those of some services do while objects are deleted. The library has no
+// error value for that.
+func explainListing(err error) error {
+	if strings.Contains(strings.ToLower(err.Error()), "truncated") {
+		return fmt.Errorf("%w: %w", ErrUnavailable, err)
+	}
+	return err
+}
+
+// pages counts the requests of one listing by continuation token. The library follows a cycle of them for ever, and the watchdog would
+// take that for progress.
+type pages map[string]int
+
+type pagesKey struct{}
+
+func countPage(req *http.Request) error {
+	requested, isListing := req.Context().Value(pagesKey{}).(pages)
+	token := req.URL.Query().Get("continuation-token")
+	if !isListing || token == "" {
+		return nil
+	}
+	requested[token]++
+	if requested[token] > libraryAttempts {
+		return errors.New("the S3 service repeats a page of a listing")
+	}
+	return nil
+}
