@@ -53,7 +53,7 @@ func (f *backupFlags) copies(cmd *cobra.Command) *cobra.Command {
 
 // runBackupJob opens the store, reports progress while run works, and prints its result. run may return both a result and an error.
 func (a *app) runBackupJob(ctx context.Context, f *backupFlags, location string, run func(*backup.Job) (view, error)) error {
-	job := &backup.Job{Meter: new(logcopy.Meter), Parallel: f.parallel}
+	job := &backup.Job{Meter: new(logcopy.Meter), Parallel: f.parallel, CheckpointInterval: 5 * time.Second}
 	switch {
 	case f.parallel < 1 || f.parallel > maxParallel:
 		return usage(fmt.Sprintf("--parallel must be from 1 to %d", maxParallel))
@@ -124,7 +124,8 @@ func newBackupCreate(a *app, f *backupFlags) *cobra.Command {
 	var pattern string
 	cmd := a.shaped(&cobra.Command{Use: "create URL", Short: "Back up a Cordwood or Kafka cluster",
 		Long: "Back up records, topic configs, group offsets, ACLs and quotas to a directory or s3://bucket/prefix. If URL holds a backup " +
-			"of the same cluster and --topics, only new records are copied. Exits with 8 if something was deleted before it could be copied.",
+			"of the same cluster and --topics, only new records are copied. An interrupted backup is resumed. " +
+			"Exits with 8 if something was deleted before it could be copied.",
 		Example: "  cordwood backup create /mnt/backups\n" +
 			"  cordwood backup create s3://backups/prod --s3-endpoint https://minio.example:9000 --topics 'orders.*' --full",
 		Args: takes(1, 1, "a directory or an S3 URL"),
@@ -133,6 +134,7 @@ func newBackupCreate(a *app, f *backupFlags) *cobra.Command {
 				return err
 			}
 			f.store.Create = true
+			opt.Encryption = strings.TrimSpace(f.store.S3.Encryption + " " + f.store.S3.KMSKey)
 			return a.runBackupJob(cmd.Context(), f, args[0], func(job *backup.Job) (view, error) {
 				return a.withCopyConn(cmd.Context(), func(source *logcopy.Conn) (view, error) {
 					created, err := job.Create(cmd.Context(), source, opt)

@@ -25,6 +25,9 @@ type backupCreatedView struct {
 func (v *backupCreatedView) table(w io.Writer, _ bool) {
 	_, _ = fmt.Fprintf(w, "created %s backup %s: %s, %s, %s new, in %s\n", backupKind(&v.Summary), v.ID, count(v.Topics, "topic"),
 		client.Bytes(v.Bytes), client.Bytes(v.NewBytes), v.Finished.Sub(v.Started).Round(time.Millisecond))
+	if v.ResumedBytes > 0 {
+		_, _ = fmt.Fprintf(w, "reused %s of an interrupted backup\n", client.Bytes(v.ResumedBytes))
+	}
 }
 
 func (v *backupCreatedView) names() []string { return []string{v.ID} }

@@ -37,7 +37,7 @@ func (j *Job) storeTime(ctx context.Context) (time.Time, error) {
 func (c *creation) orderAfter(catalog *Catalog) {
 	var newest Summary
 	for _, b := range catalog.Backups {
-		if b.series() == (series{c.m.ClusterID, c.m.Selection}) {
+		if b.series() == c.m.series() {
 			newest = b
 		}
 	}

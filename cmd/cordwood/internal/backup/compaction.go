@@ -68,15 +68,13 @@ func (p *partitionCopy) needsComparison() bool {
 	return check.beforeGap != nil && (check.overdue || check.converted || p.versions.BeforeKafka31())
 }
 
-// sourceUnchanged reads the source again up to the last gap, and reports whether it still has the batches that were copied.
+// sourceUnchanged reads the source again up to the last gap, and reports whether it still has the batches that were copied. After a
+// *DeletedError nothing can prove that the deleted ones lack no tombstone.
 func (p *partitionCopy) sourceUnchanged(ctx context.Context) (bool, error) {
 	now, end := newDigest(), p.compaction.lastGap
 	cursor := p.source.Cursor(p.name(), logcopy.Position{Offset: p.Start, Epoch: record.NoEpoch})
 	for cursor.Offset < end {
 		chunk, err := cursor.Next(ctx)
-		if errors.As(err, new(*logcopy.DeletedError)) {
-			return false, nil
-		}
 		if err != nil {
 			return false, err
 		}

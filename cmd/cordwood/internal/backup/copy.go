@@ -31,10 +31,14 @@ type creation struct {
 	versions     logcopy.Versions
 	starts, ends logcopy.Offsets
 
-	base    map[string]*topic // of the previous backup, by name
-	stored  inventory         // of its directory
-	objects map[string]object // its objects, and the new ones once they are written
-	uploads *uploader
+	base, interrupted *manifest         // the previous backup, and the checkpoint that is resumed; empty if there is none
+	stored            inventory         // of their directory
+	objects           map[string]object // their objects, and the new ones once all are written
+	uploads           *uploader
+	copies            []*partitionCopy
+
+	checkpointed bool     // the store may have a checkpoint of this run, so another may use its objects
+	published    []string // keys of the manifests that it may have written
 
 	mu       sync.Mutex // while partitions are copied; also guards m.Omitted
 	warnings []string
@@ -59,43 +63,51 @@ func (t *topic) hasPolicy(policy string) bool {
 
 // copyRecords fills in the partitions of the manifest.
 func (c *creation) copyRecords(ctx context.Context) error {
-	var copies []*partitionCopy
 	var total int64
+	base, interrupted := c.base.topicsByName(), c.interrupted.topicsByName()
 	for i := range c.m.Topics {
 		t := &c.m.Topics[i]
 		for n := range t.Partitions {
-			t.Partitions[n] = c.reusable(t, n, c.starts[i][n])
-			total += max(0, c.ends[i][n]-t.Partitions[n].End)
-			copies = append(copies, &partitionCopy{creation: c, partition: &t.Partitions[n], topicIndex: i, number: n, target: c.ends[i][n]})
+			reused := c.reusable(t, interrupted[t.Name], n, c.starts[i][n])
+			if reused.LastBatch == nil {
+				reused = c.reusable(t, base[t.Name], n, c.starts[i][n])
+			}
+			t.Partitions[n] = partition{Start: reused.Start, End: reused.End, Epoch: reused.Epoch, Ranges: reused.Ranges}
+			total += max(0, c.ends[i][n]-reused.End)
+			c.copies = append(c.copies,
+				&partitionCopy{creation: c, partition: &t.Partitions[n], topicIndex: i, number: n, target: c.ends[i][n], reused: reused})
 		}
 	}
 	c.Meter.Begin("copying", total)
 	defer runtime.KeepAlive(make([]byte, ballastBytes))
 	var untilError context.Context
 	c.uploads, untilError = newUploader(ctx, c.Store, c.m.dataDir(), c.Parallel)
-	err := logcopy.Each(untilError, c.Parallel, copies, func(ctx context.Context, p *partitionCopy) error { return p.runUnlessGone(ctx) })
+	stopCheckpoints := c.startCheckpoints(ctx)
+	err := logcopy.Each(untilError, c.Parallel, c.copies, func(ctx context.Context, p *partitionCopy) error { return p.runUnlessGone(ctx) })
 	if err == nil {
 		c.uploads.flush()
 	}
 	written, uploadErr := c.uploads.wait()
+	stopCheckpoints()
 	if err = cmp.Or(uploadErr, err); err != nil { // a failed upload cancels the copies
 		return err
 	}
 	maps.Copy(c.objects, written)
-	for _, p := range copies {
+	for _, p := range c.copies {
 		for _, r := range p.added {
-			p.Ranges = append(p.Ranges, *r)
+			p.Ranges = append(p.Ranges, r.offsetRange)
 		}
 	}
 	return nil
 }
 
-// reusable returns what the previous backup has of a partition from its log start offset on. Compacted topics are always copied again,
-// because the tombstones of keys in the old objects may have expired since.
-func (c *creation) reusable(t *topic, n int, start int64) partition {
+// canBeContinued is false for compacted topics, because the tombstones of keys in old objects may have expired since.
+func (t *topic) canBeContinued() bool { return !t.ID.IsZero() && !t.hasPolicy("compact") }
+
+// reusable returns what an earlier copy of a topic has of a partition, from its log start offset on. old may be nil.
+func (c *creation) reusable(t, old *topic, n int, start int64) partition {
 	nothing := partition{Start: start, End: start, Epoch: record.NoEpoch}
-	old := c.base[t.Name]
-	if old == nil || old.ID != t.ID || t.ID.IsZero() || n >= len(old.Partitions) || t.hasPolicy("compact") || old.hasPolicy("compact") {
+	if old == nil || old.ID != t.ID || n >= len(old.Partitions) || !t.canBeContinued() || !old.canBeContinued() {
 		return nothing
 	}
 	p := old.Partitions[n]
@@ -117,12 +129,22 @@ type partitionCopy struct {
 	topicIndex, number int
 	target             int64 // it ends at or above this offset
 
-	added   []*offsetRange // they follow Ranges, and belong to the uploader until it has ended
-	open    *offsetRange   // being filled
-	batches [][]byte       // of open; they stay in the memory of their fetch responses
-	memory  int            // of those responses
+	// mu guards these two, which checkpoints read.
+	reused partition
+	added  []*newRange // they follow it, and belong to the uploader until they are written
+
+	open    *newRange // being filled
+	batches [][]byte  // of open; they stay in the memory of their fetch responses
+	memory  int       // of those responses
 
 	compaction compactionCheck
+}
+
+// newRange is a range with what a checkpoint needs to end there.
+type newRange struct {
+	offsetRange
+	epoch     int32
+	lastBatch *batchID // nil if it has none
 }
 
 func (p *partitionCopy) name() logcopy.Partition { return p.topics[p.topicIndex].Partition(p.number) }
@@ -150,17 +172,30 @@ func (p *partitionCopy) runUnlessGone(ctx context.Context) error {
 func (p *partitionCopy) run(ctx context.Context) error {
 	cursor := p.source.Cursor(p.name(), logcopy.Position{Offset: p.End, Epoch: p.Epoch})
 	p.begin(p.End)
-	if err := cursor.Check(ctx); errors.Is(err, logcopy.ErrDiverged) {
+	err := cursor.Check(ctx)
+	if err == nil {
+		err = p.checkLastBatch(ctx)
+	}
+	switch {
+	case errors.Is(err, logcopy.ErrDiverged):
 		p.warn("%s is copied again: the source has lost records that the previous backup has", p.name())
 		cursor = p.restart(p.Start)
-	} else if err != nil {
+	case errors.As(err, new(*logcopy.DeletedError)): // nothing is left to compare with
+		cursor = p.restart(p.Start)
+	case err != nil:
 		return err
 	}
-	for copies := 1; ; copies++ {
+	for copies := 1; ; {
 		if err := p.copyToTarget(ctx, cursor); err != nil || !p.needsComparison() {
 			return err
 		}
-		if unchanged, err := p.sourceUnchanged(ctx); err != nil || unchanged {
+		unchanged, err := p.sourceUnchanged(ctx)
+		var deleted *logcopy.DeletedError
+		if errors.As(err, &deleted) {
+			cursor = p.overtaken(deleted)
+			continue
+		}
+		if err != nil || unchanged {
 			return err
 		}
 		if copies == maxCompactedCopies {
@@ -168,6 +203,7 @@ func (p *partitionCopy) run(ctx context.Context) error {
 				"raise the rate limit, or its min.cleanable.dirty.ratio", errStale, copies)
 		}
 		p.warn("%s is copied again: the source compacted it during the backup", p.name())
+		copies++
 		cursor = p.restart(p.Start)
 	}
 }
@@ -178,8 +214,7 @@ func (p *partitionCopy) copyToTarget(ctx context.Context, cursor *logcopy.Cursor
 		chunk, err := cursor.Next(ctx)
 		var deleted *logcopy.DeletedError
 		if errors.As(err, &deleted) {
-			p.omit("%s: offsets %d to %d, because retention overtook the backup", p.name(), p.Start, deleted.LogStart-1)
-			cursor = p.restart(deleted.LogStart)
+			cursor = p.overtaken(deleted)
 			continue
 		}
 		if err != nil {
@@ -191,7 +226,7 @@ func (p *partitionCopy) copyToTarget(ctx context.Context, cursor *logcopy.Cursor
 				return err
 			}
 		}
-		p.add(chunk)
+		p.add(chunk, cursor.Epoch)
 		if err := p.Meter.Add(ctx, progress, len(chunk.Batches)); err != nil {
 			return err
 		}
@@ -201,9 +236,17 @@ func (p *partitionCopy) copyToTarget(ctx context.Context, cursor *logcopy.Cursor
 	return nil
 }
 
+func (p *partitionCopy) overtaken(deleted *logcopy.DeletedError) *logcopy.Cursor {
+	p.omit("%s: offsets %d to %d, because retention overtook the backup", p.name(), p.Start, deleted.LogStart-1)
+	return p.restart(deleted.LogStart)
+}
+
 // restart drops what has been copied, so that the partition begins at start and has no hole.
 func (p *partitionCopy) restart(start int64) *logcopy.Cursor {
-	p.Start, p.Ranges, p.added = start, nil, nil
+	p.mu.Lock()
+	p.reused, p.added = partition{Start: start, End: start, Epoch: record.NoEpoch}, nil
+	p.mu.Unlock()
+	p.Start, p.Ranges = start, nil
 	p.compaction = compactionCheck{}
 	p.begin(start)
 	return p.source.Cursor(p.name(), logcopy.Position{Offset: start, Epoch: record.NoEpoch})
@@ -211,18 +254,25 @@ func (p *partitionCopy) restart(start int64) *logcopy.Cursor {
 
 // begin opens an empty range.
 func (p *partitionCopy) begin(from int64) {
-	p.open, p.batches, p.memory = &offsetRange{From: from, Oldest: record.NoTimestamp}, nil, 0
+	p.open, p.batches, p.memory = &newRange{offsetRange: offsetRange{From: from, Oldest: record.NoTimestamp}}, nil, 0
 }
 
-func (p *partitionCopy) add(chunk logcopy.Chunk) {
+// add appends a chunk that ends in a leader epoch.
+func (p *partitionCopy) add(chunk logcopy.Chunk, epoch int32) {
 	if p.memory+cap(chunk.Batches) > objectBytes {
 		p.flush(chunk.From)
 	}
+	var last batchID
 	for h := range chunk.All() {
+		last = identify(&h)
 		if !h.IsControl() && h.MaxTimestamp >= 0 && (p.open.Oldest < 0 || h.MaxTimestamp < p.open.Oldest) {
 			p.open.Oldest = h.MaxTimestamp
 		}
 	}
+	if len(chunk.Batches) > 0 {
+		p.open.lastBatch = &last
+	}
+	p.open.epoch = epoch
 	p.batches, p.memory = append(p.batches, chunk.Batches), p.memory+cap(chunk.Batches)
 }
 
@@ -231,7 +281,10 @@ func (p *partitionCopy) flush(end int64) {
 	if p.batches == nil {
 		return
 	}
-	p.open.End, p.added = end, append(p.added, p.open)
-	p.uploads.add(rangeRef{p.open, &p.m.Topics[p.topicIndex], p.number}, p.batches, p.memory)
+	p.open.End = end
+	p.mu.Lock()
+	p.added = append(p.added, p.open)
+	p.mu.Unlock()
+	p.uploads.add(rangeRef{&p.open.offsetRange, &p.m.Topics[p.topicIndex], p.number}, p.batches, p.memory)
 	p.begin(end)
 }

@@ -1,7 +1,6 @@
 package backup
 
 import (
-	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -15,7 +14,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
-	"cordwood/cmd/cordwood/internal/store"
 	"cordwood/transport/client"
 )
 
@@ -25,23 +23,23 @@ type CreateOptions struct {
 	Full       bool
 	SkipAccess bool          // leave out ACLs and quotas
 	TxnWait    time.Duration // for the transactions that are open at the start
+	Encryption string        // names the store's settings; a backup resumes only a run that had the same
 }
 
 // Created is the result of Create.
 type Created struct {
 	Summary
-	Warnings []string `json:"warnings"`
+	ResumedBytes int64    `json:"resumedBytes"` // that interrupted runs had uploaded
+	Warnings     []string `json:"warnings"`
 }
-
-// cleanupTimeout bounds the removal of a failed backup, which also runs after an interrupt.
-const cleanupTimeout = 20 * time.Second
 
 // maxPlans is how often Create starts over because a topic was deleted before its first record was read.
 const maxPlans = 5
 
 var errPruned = errors.New("was pruned during this incremental backup: run it again")
 
-// Create backs up a cluster. If the store has a backup of the same cluster and selection, it copies only what is new.
+// Create backs up a cluster. If the store has a backup of the same cluster and selection, it copies only what is new. It
+// continues from the checkpoint of an interrupted run.
 func (j *Job) Create(ctx context.Context, source *logcopy.Conn, opt CreateOptions) (*Created, error) {
 	j.Meter.Begin("reading the store", 0)
 	catalog, err := listNewest(ctx, j.Store, "") // also for a full backup, to fail early
@@ -56,16 +54,31 @@ func (j *Job) Create(ctx context.Context, source *logcopy.Conn, opt CreateOption
 	if err := c.findBase(ctx, catalog); err != nil {
 		return nil, err
 	}
+	if err := c.resume(ctx, catalog); err != nil {
+		return nil, err
+	}
 	if err = c.copyRecords(ctx); err == nil {
 		err = c.dropDeletedTopics(ctx)
 	}
 	if err != nil {
-		return nil, c.discard(ctx, err)
+		return nil, c.fail(ctx, err)
 	}
-	if err := c.publish(ctx); err != nil {
+	m, err := c.publish(ctx)
+	if err != nil {
 		return nil, err
 	}
-	return &Created{c.m.summary(), append([]string{}, c.warnings...)}, nil
+	return &Created{m.summary(), c.resumedBytes(), append([]string{}, c.warnings...)}, nil
+}
+
+func (c *creation) resumedBytes() (size int64) {
+	for r := range ranges(c.m.Topics) {
+		_, inCheckpoint := c.interrupted.Objects[r.Key]
+		_, inBase := c.base.Objects[r.Key]
+		if inCheckpoint && !inBase {
+			size += r.Size
+		}
+	}
+	return size
 }
 
 // plan decides what to copy. A request about a deleted topic fails, so it then starts over.
@@ -73,6 +86,7 @@ func (j *Job) plan(ctx context.Context, source *logcopy.Conn, opt CreateOptions)
 	for attempt := 1; ; attempt++ {
 		started := time.Now().UTC()
 		c := &creation{Job: j, source: source, opt: opt, objects: map[string]object{}, gone: map[string]bool{},
+			base: new(manifest), interrupted: new(manifest),
 			m: &manifest{Format: format, ID: newID(started), Started: started, Selection: opt.Topics.String()}}
 		c.m.Full = c.m.ID
 		j.Meter.Begin("reading the cluster's metadata", 0)
@@ -153,7 +167,7 @@ func (c *creation) findBase(ctx context.Context, catalog *Catalog) error {
 	if err := catalog.Err(); err != nil {
 		c.warnings = append(c.warnings, err.Error())
 	}
-	b, found := catalog.base(series{c.m.ClusterID, c.m.Selection})
+	b, found := catalog.base(c.m.series())
 	if c.opt.Full || !found {
 		return nil
 	}
@@ -164,10 +178,7 @@ func (c *creation) findBase(ctx context.Context, catalog *Catalog) error {
 	if err != nil {
 		return err
 	}
-	c.m.Full, c.base = base.Full, map[string]*topic{}
-	for i := range base.Topics {
-		c.base[base.Topics[i].Name] = &base.Topics[i]
-	}
+	c.m.Full, c.base = base.Full, base
 	maps.Copy(c.objects, base.Objects)
 	c.stored, err = takeInventory(ctx, c.Store, base.Full)
 	return err
@@ -195,62 +206,4 @@ func (c *creation) dropDeletedTopics(ctx context.Context) error {
 	c.m.Topics = slices.DeleteFunc(c.m.Topics, func(t topic) bool { return c.gone[t.Name] })
 	c.m.Offsets = slices.DeleteFunc(c.m.Offsets, func(o groupOffset) bool { return c.gone[o.Topic] })
 	return nil
-}
-
-// publish writes the manifest. It confirms the objects before, and again afterwards in case a prune has run in between.
-func (c *creation) publish(ctx context.Context) error {
-	c.Meter.Begin("writing the manifest", 0)
-	key := manifestKey(c.m.Full, c.m.ID)
-	slices.Sort(c.m.Omitted)
-	c.m.Objects = map[string]object{}
-	for r := range ranges(c.m.Topics) {
-		c.m.Objects[r.Key] = c.objects[r.Key]
-	}
-	c.m.Finished = time.Now().UTC()
-	if c.m.Finished.Before(c.m.Started) { // see orderAfter
-		c.m.Finished = c.m.Started
-	}
-	data, err := c.m.encode()
-	if err = cmp.Or(err, c.m.check(key), c.confirm(ctx)); err != nil {
-		return c.discard(ctx, err)
-	}
-	if err = c.Store.Put(ctx, key, data...); err == nil {
-		err = c.confirm(ctx)
-	}
-	if errors.Is(err, errPruned) || errors.Is(err, ErrDamaged) {
-		return c.discard(ctx, err)
-	}
-	if err != nil { // nothing is removed: the manifest may exist or still arrive, and another backup may already build on it
-		return fmt.Errorf("%w (if backup %s is listed, it is complete)", err, c.m.ID)
-	}
-	return nil
-}
-
-// confirm checks that the store has all objects, and the manifest of the full backup.
-func (c *creation) confirm(ctx context.Context) error {
-	stored, err := takeInventory(ctx, c.Store, c.m.Full)
-	if err != nil {
-		return err
-	}
-	if _, ok := stored[manifestKey(c.m.Full, c.m.Full)]; !ok && c.m.ID != c.m.Full {
-		return fmt.Errorf("full backup %s %w", c.m.Full, errPruned)
-	}
-	return stored.check(c.m)
-}
-
-// discard removes what a failed backup has written, the manifest first. It returns cause.
-func (c *creation) discard(ctx context.Context, cause error) error {
-	if errors.Is(cause, store.ErrUnavailable) {
-		return cause
-	}
-	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), cleanupTimeout)
-	defer cancel()
-	err := c.Store.Delete(ctx, manifestKey(c.m.Full, c.m.ID))
-	if err == nil {
-		err = deleteDir(ctx, c.Store, c.m.dataDir())
-	}
-	if err != nil { // not wrapped, so that the cause decides the exit code
-		return fmt.Errorf("%w\nthe objects of backup %s remain (see prune --incomplete-after): %s", cause, c.m.ID, err.Error())
-	}
-	return cause
 }

@@ -33,12 +33,15 @@ type series struct{ clusterID, selection string }
 
 func (b *Summary) series() series { return series{b.ClusterID, b.Selection} }
 
+func (m *manifest) series() series { return series{m.ClusterID, m.Selection} }
+
 func (m *manifest) summary() Summary {
 	b := Summary{ID: m.ID, Full: m.Full, Started: m.Started, Finished: m.Finished, ClusterID: m.ClusterID, Selection: m.Selection,
 		Topics: len(m.Topics), Omitted: append([]string{}, m.Omitted...)}
 	own := m.dataDir()
 	for r := range ranges(m.Topics) {
-		if b.Bytes += r.Size; strings.HasPrefix(r.Key, own) {
+		b.Bytes += r.Size
+		if m.ID == m.Full || strings.HasPrefix(r.Key, own) {
 			b.NewBytes += r.Size
 		}
 	}
@@ -80,16 +83,21 @@ func list(ctx context.Context, s store.Store, wanted func(id string) bool) (*Cat
 	return c, nil
 }
 
-func (c *Catalog) add(ctx context.Context, s store.Store, dir string, wanted func(id string) bool) error {
-	entries, err := s.List(ctx, dir+"/manifests")
-	if err != nil {
-		return err
-	}
-	var ids []string
+// listManifests returns the ids of the manifests in a directory.
+func listManifests(ctx context.Context, s store.Store, full string) (ids []string, err error) {
+	entries, err := s.List(ctx, full+"/manifests")
 	for _, e := range entries {
-		if id := path.Base(e.Key); validID.MatchString(id) && e.Key == manifestKey(dir, id) {
+		if id := path.Base(e.Key); validID.MatchString(id) && e.Key == manifestKey(full, id) {
 			ids = append(ids, id)
 		}
+	}
+	return ids, err
+}
+
+func (c *Catalog) add(ctx context.Context, s store.Store, dir string, wanted func(id string) bool) error {
+	ids, err := listManifests(ctx, s, dir)
+	if err != nil {
+		return err
 	}
 	if !slices.Contains(ids, dir) {
 		c.Incomplete = append(c.Incomplete, dir)
@@ -141,6 +149,16 @@ func (c *Catalog) find(id string) (Summary, error) {
 		return Summary{}, fmt.Errorf("%w: the store holds backups of several clusters or topic selections, so name one", ErrRefused)
 	}
 	return newest, nil
+}
+
+// lastFullStart returns when the newest full backup of a series started, or the zero time.
+func (c *Catalog) lastFullStart(of series) (started time.Time) {
+	for _, b := range c.Backups {
+		if b.series() == of && b.ID == b.Full {
+			started = b.Started
+		}
+	}
+	return started
 }
 
 // base returns the backup that an incremental one builds on: the newest in the directory of the newest full backup.

@@ -64,6 +64,8 @@ type manifest struct {
 	Quotas  []quota       `json:"quotas"`
 	// Omitted describes what existed when the backup started, but could not be copied.
 	Omitted []string `json:"omitted,omitempty"`
+
+	Checkpoint *checkpointInfo `json:"checkpoint,omitempty"` // nil for a complete backup
 }
 
 type topic struct {
@@ -81,6 +83,8 @@ type partition struct {
 	End    int64         `json:"end"`
 	Epoch  int32         `json:"leaderEpoch"` // of the batch before End; -1 unknown
 	Ranges []offsetRange `json:"ranges"`
+
+	LastBatch *batchID `json:"lastBatch,omitempty"` // only in a checkpoint; nil if it has nothing beyond its base
 }
 
 // offsetRange locates the offsets [From, End) of a partition in an object.
@@ -126,6 +130,21 @@ func newID(now time.Time) string {
 
 func manifestKey(full, id string) string { return full + "/manifests/" + id }
 
+func (m *manifest) key() string {
+	if m.Checkpoint != nil {
+		return checkpointKey(m.Full, m.ID)
+	}
+	return manifestKey(m.Full, m.ID)
+}
+
+func (m *manifest) topicsByName() map[string]*topic {
+	topics := map[string]*topic{}
+	for i := range m.Topics {
+		topics[m.Topics[i].Name] = &m.Topics[i]
+	}
+	return topics
+}
+
 // dataDir holds the objects that m has written.
 func (m *manifest) dataDir() string { return m.Full + "/data/" + m.ID }
 
@@ -134,6 +153,10 @@ type rangeRef struct {
 	*offsetRange
 	topic     *topic
 	partition int
+}
+
+func (r rangeRef) samePartition(other rangeRef) bool {
+	return r.topic == other.topic && r.partition == other.partition
 }
 
 // ranges yields all ranges of the given topics.
@@ -162,6 +185,14 @@ func (m *manifest) encode() ([][]byte, error) {
 	return [][]byte{manifestHeader(body), []byte("\n"), body}, err
 }
 
+func (m *manifest) write(ctx context.Context, s store.Store) error {
+	data, err := m.encode()
+	if err != nil {
+		return err
+	}
+	return s.Put(ctx, m.key(), data...)
+}
+
 // decodeManifest returns an error that is ErrDamaged or ErrNewer.
 func decodeManifest(data []byte, key string) (*manifest, error) {
 	damaged := func(cause any) error { return fmt.Errorf("%w: manifest %s: %v", ErrDamaged, key, cause) }
@@ -187,7 +218,7 @@ func decodeManifest(data []byte, key string) (*manifest, error) {
 }
 
 func (m *manifest) check(key string) error {
-	if m.Format < 1 || !validID.MatchString(m.ID) || !validID.MatchString(m.Full) || manifestKey(m.Full, m.ID) != key {
+	if m.Format < 1 || !validID.MatchString(m.ID) || !validID.MatchString(m.Full) || m.key() != key {
 		return errors.New("it has no format, or is that of another backup")
 	}
 	for key, o := range m.Objects {

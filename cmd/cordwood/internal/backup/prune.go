@@ -66,19 +66,19 @@ func (j *Job) Prune(ctx context.Context, opt PruneOptions) (*Pruned, error) {
 		}
 		unlisted = append(unlisted, unused...)
 	}
-	for _, dir := range unlisted {
-		abandoned, err := j.abandoned(ctx, dir, opt)
-		if err != nil {
-			return nil, err
+	j.Meter.Begin("deleting", int64(len(unlisted)+len(dirs)))
+	for _, dir := range slices.Concat(dirs, unlisted) { // backups first: reading the clock needs space in the store
+		if slices.Contains(unlisted, dir) {
+			abandoned, err := j.claimAbandoned(ctx, catalog, dir, opt)
+			if err != nil {
+				return nil, err
+			}
+			if !abandoned {
+				r.Incomplete = append(r.Incomplete, dir)
+				continue
+			}
+			r.Deleted = append(r.Deleted, dir)
 		}
-		if abandoned {
-			r.Deleted, dirs = append(r.Deleted, dir), append(dirs, dir)
-		} else {
-			r.Incomplete = append(r.Incomplete, dir)
-		}
-	}
-	j.Meter.Begin("deleting", int64(len(dirs)))
-	for _, dir := range dirs {
 		size, err := j.pruneDir(ctx, dir, opt.DryRun)
 		if err == nil {
 			err = j.Meter.Add(ctx, 1, 0)
@@ -143,16 +143,42 @@ func manifestOf(dir string) string {
 	return manifestKey(full, path.Base(dir))
 }
 
-// abandoned reports whether a directory has been unchanged for a time, and still has no manifest.
-func (j *Job) abandoned(ctx context.Context, dir string, opt PruneOptions) (bool, error) {
-	after := opt.IncompleteAfter
-	if after == 0 {
+// claimAbandoned reports whether a directory and the checkpoints that may list its objects have been unchanged for a time, and no backup
+// has come to use it. It deletes those checkpoints, so that none can.
+func (j *Job) claimAbandoned(ctx context.Context, catalog *Catalog, dir string, opt PruneOptions) (bool, error) {
+	if opt.IncompleteAfter == 0 {
 		return false, nil
 	}
+	full, _, _ := strings.Cut(dir, "/")
 	entries, err := j.Store.List(ctx, dir)
 	if err != nil || len(entries) == 0 {
 		return false, err
 	}
+	checkpoints, err := listCheckpoints(ctx, j.Store, full)
+	if err != nil {
+		return false, err
+	}
+	expired, err := j.expired(ctx, slices.Concat(entries, checkpoints), opt)
+	if err != nil || !expired || opt.DryRun {
+		return expired, err
+	}
+	for _, e := range checkpoints {
+		if err := j.Store.Delete(ctx, e.Key); err != nil {
+			return false, err
+		}
+	}
+	resumed, err := resumedMeanwhile(ctx, j.Store, full, func(id string) bool {
+		if dir == full { // the manifests of a partly pruned directory do not count
+			return id != full
+		}
+		return slices.ContainsFunc(catalog.Backups, func(b Summary) bool { return b.ID == id })
+	})
+	return !resumed, err
+}
+
+// expired reports whether all entries are older than IncompleteAfter.
+func (j *Job) expired(ctx context.Context, entries []store.Entry, opt PruneOptions) (bool, error) {
+	after := opt.IncompleteAfter
 	changed := slices.MaxFunc(entries, func(a, b store.Entry) int { return a.Modified.Compare(b.Modified) }).Modified
 	if time.Since(changed) < after {
 		return false, nil
@@ -166,9 +192,7 @@ func (j *Job) abandoned(ctx context.Context, dir string, opt PruneOptions) (bool
 			return false, nil
 		}
 	}
-	manifests, err := takeInventory(ctx, j.Store, path.Dir(manifestOf(dir)))
-	_, published := manifests[manifestOf(dir)]
-	return !published, err
+	return true, nil
 }
 
 // pruneDir deletes a directory and returns its size. Its manifest goes first: that of a full backup unlists all its backups at once.

@@ -183,10 +183,7 @@ func (r *restoration) planGroups(ctx context.Context) int {
 
 // commitOffsets restores the group offsets. One beyond the end of the backup would skip the records that are produced next.
 func (r *restoration) commitOffsets(ctx context.Context, claimed map[string]metadata.ImportRef) error {
-	topics := map[string]*topic{}
-	for i := range r.m.Topics {
-		topics[r.m.Topics[i].Name] = &r.m.Topics[i]
-	}
+	topics := r.m.topicsByName()
 	var commits [][]logcopy.GroupOffset // one for each group and topic
 	for i, o := range r.m.Offsets {
 		if end := topics[o.Topic].Partitions[o.Partition].End; o.Offset > end {

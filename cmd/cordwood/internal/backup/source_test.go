@@ -5,6 +5,7 @@ import (
 	"io/fs"
 	"testing"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -57,6 +58,28 @@ func TestPartitionThatIsCompactedDuringEveryCopyFailsTheBackup(t *testing.T) {
 	_, err := w.try(false)
 	require.ErrorIs(t, err, errStale)
 	require.Empty(t, w.listed())
+}
+
+func TestRetentionDuringTheComparisonIsNoCompaction(t *testing.T) {
+	w := newWorld(t, kfake.MaxVersions(kversion.V2_8_0()))
+	require.NoError(t, w.cluster.CreateTopic("c", 1, map[string]string{"cleanup.policy": "compact,delete"}))
+	w.produce("c", large("a=1"), large("b=1"), large("c=1"), large("k=1"), large("k=2"), "z=1")
+	w.cluster.Compact()
+	reads := 0
+	w.cluster.ControlKey(kmsg.Fetch.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+		if r.(*kmsg.FetchRequest).Topics[0].Partitions[0].FetchOffset == 0 {
+			reads++
+		}
+		if reads == 2 {
+			w.cluster.DropControl()
+			w.cluster.SleepControl(func() { assert.NoError(t, w.cluster.DeleteRecords("c", 0, 1)) })
+		}
+		return nil, nil, false
+	})
+	b := w.create(false)
+	require.Equal(t, []string{"1:b=1", "2:c=1", "4:k=2", "5:z=1"}, w.records(b, "c"))
+	require.Equal(t, []string{"c/0: offsets 0 to 0, because retention overtook the backup"}, b.Omitted)
+	require.NotContains(t, b.Warnings, "c/0 is copied again: the source compacted it during the backup")
 }
 
 func TestSourceWithoutAQuotaAPI(t *testing.T) {

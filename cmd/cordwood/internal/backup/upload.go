@@ -3,6 +3,8 @@ package backup
 import (
 	"context"
 	"fmt"
+	"maps"
+	"slices"
 	"sync"
 	"sync/atomic"
 
@@ -28,11 +30,12 @@ type uploader struct {
 	mu      sync.Mutex
 	open    pack
 	written map[string]object
+	durable map[*offsetRange]bool // the ranges of those objects
 }
 
 // pack is an object in memory.
 type pack struct {
-	ranges []*offsetRange
+	ranges []rangeRef
 	parts  [][]byte
 	memory int
 }
@@ -41,19 +44,21 @@ type pack struct {
 func newUploader(ctx context.Context, s store.Store, dir string, parallel int) (*uploader, context.Context) {
 	group, untilError := errgroup.WithContext(ctx)
 	group.SetLimit(parallel)
-	return &uploader{ctx: ctx, failed: untilError, store: s, dir: dir, group: group, written: map[string]object{}}, untilError
+	return &uploader{ctx: ctx, failed: untilError, store: s, dir: dir, group: group,
+		written: map[string]object{}, durable: map[*offsetRange]bool{}}, untilError
 }
 
 // add takes a range whose batches occupy memory bytes. It blocks if that fills an object while too many are being written. r is complete
 // when wait has returned.
 func (u *uploader) add(r rangeRef, batches [][]byte, memory int) {
 	parts := r.seal(batches)
-	p := pack{[]*offsetRange{r.offsetRange}, parts, max(memory, int(r.Size))}
+	p := pack{[]rangeRef{r}, parts, max(memory, int(r.Size))}
 	u.mu.Lock()
 	switch {
 	case u.open.memory+p.memory <= objectBytes:
 		u.open, p = pack{append(u.open.ranges, p.ranges...), append(u.open.parts, p.parts...), u.open.memory + p.memory}, pack{}
-	case u.open.memory > p.memory: // the larger one is written, so that it is at least half full
+	// Objects should be at least half full. But a range must not wait behind its successors, since a checkpoint ends at the first hole.
+	case u.open.memory >= objectBytes/2, slices.ContainsFunc(u.open.ranges, r.samePartition):
 		u.open, p = p, u.open
 	}
 	u.mu.Unlock()
@@ -77,11 +82,24 @@ func (u *uploader) start(p pack) {
 			r.Key, r.Position = key, o.Size
 			o.Size += r.Size
 		}
+		if err := u.store.Put(u.ctx, key, p.parts...); err != nil {
+			return err
+		}
 		u.mu.Lock()
+		defer u.mu.Unlock()
 		u.written[key] = o
-		u.mu.Unlock()
-		return u.store.Put(u.ctx, key, p.parts...)
+		for _, r := range p.ranges {
+			u.durable[r.offsetRange] = true
+		}
+		return nil
 	})
+}
+
+// progress returns the objects that have been written, and their ranges, which no longer change.
+func (u *uploader) progress() (map[string]object, map[*offsetRange]bool) {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	return maps.Clone(u.written), maps.Clone(u.durable)
 }
 
 // wait returns the objects by key, once all writes have ended.

@@ -56,6 +56,19 @@ func TestObjectsAreAtLeastHalfFull(t *testing.T) {
 	require.Equal(t, []int{7, 7, 12, 4}, got)
 }
 
+func TestRangesOfAPartitionAreWrittenInOrder(t *testing.T) {
+	var got []int
+	u, _ := newUploader(t.Context(), sizes{mib: &got}, "dir", 1)
+	only := new(topic)
+	for _, mib := range []int{2, 7, 5, 6} {
+		u.add(rangeRef{new(offsetRange), only, 0}, [][]byte{make([]byte, mib<<20)}, mib<<20)
+	}
+	u.flush()
+	_, err := u.wait()
+	require.NoError(t, err)
+	require.Equal(t, []int{2, 7, 5, 6}, got)
+}
+
 // The check value of the algorithm, and a length at which the library uses vector instructions.
 func TestChecksumIsCRC64NVME(t *testing.T) {
 	require.Equal(t, "ae8b14860a799888", checksum([]byte("1234"), nil, []byte("56789")))
