@@ -100,8 +100,11 @@ func (c *Catalog) add(ctx context.Context, s store.Store, dir string, wanted fun
 		return err
 	}
 	if !slices.Contains(ids, dir) {
-		c.Incomplete = append(c.Incomplete, dir)
-		return nil
+		entries, err := s.List(ctx, dir)
+		if len(entries) > 0 {
+			c.Incomplete = append(c.Incomplete, dir)
+		}
+		return err
 	}
 	lastSecond, _, _ := strings.Cut(slices.Max(ids), "-")
 	for _, id := range ids {

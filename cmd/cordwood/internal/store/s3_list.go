@@ -11,35 +11,20 @@ import (
 )
 
 func (s *s3) List(ctx context.Context, dir string) ([]Entry, error) {
-	return s.list(ctx, minio.ListObjectsOptions{Prefix: dir + "/", Recursive: true})
+	return s.list(ctx, minio.ListObjectsOptions{Prefix: s.prefix + dir + "/", Recursive: true})
 }
 
-// Dirs looks into each prefix, because some services still list one whose objects are deleted.
 func (s *s3) Dirs(ctx context.Context) (names []string, err error) {
-	entries, err := s.list(ctx, minio.ListObjectsOptions{})
-	if err != nil {
-		return nil, err
-	}
+	entries, err := s.list(ctx, minio.ListObjectsOptions{Prefix: s.prefix})
 	for _, e := range entries {
-		name, isDir := strings.CutSuffix(e.Key, "/")
-		if !isDir || name == "" {
-			continue
-		}
-		first, err := s.list(ctx, minio.ListObjectsOptions{Prefix: e.Key, Recursive: true, MaxKeys: 1})
-		if err != nil {
-			return nil, err
-		}
-		watchdogOf(ctx).advance(1)
-		if len(first) > 0 {
+		if name, ok := strings.CutSuffix(e.Key, "/"); ok {
 			names = append(names, name)
 		}
 	}
-	return names, nil
+	return names, err
 }
 
-// list ends after opt.MaxKeys entries, if that is set.
 func (s *s3) list(ctx context.Context, opt minio.ListObjectsOptions) (entries []Entry, err error) {
-	opt.Prefix = s.prefix + opt.Prefix
 	err = s.retry(ctx, func(ctx context.Context) error {
 		entries = nil
 		for o := range s.client.ListObjectsIter(context.WithValue(ctx, pagesKey{}, pages{}), s.bucket, opt) {
@@ -50,9 +35,6 @@ func (s *s3) list(ctx context.Context, opt minio.ListObjectsOptions) (entries []
 				continue
 			}
 			entries = append(entries, Entry{strings.TrimPrefix(o.Key, s.prefix), o.Size, o.LastModified})
-			if len(entries) == opt.MaxKeys {
-				break
-			}
 		}
 		return ctx.Err() // a canceled listing ends without an error
 	})
@@ -63,7 +45,7 @@ func (s *s3) list(ctx context.Context, opt minio.ListObjectsOptions) (entries []
 // error value for that.
 func explainListing(err error) error {
 	if strings.Contains(strings.ToLower(err.Error()), "truncated") {
-		return fmt.Errorf("%w: %w", ErrUnavailable, err)
+		return fmt.Errorf("%w: %s", ErrUnavailable, err.Error()) // not wrapped: its code is NotImplemented
 	}
 	return err
 }

@@ -108,6 +108,49 @@ func TestS3ForbiddenIsNotAlwaysBlamedOnTheCredentials(t *testing.T) {
 	}
 }
 
+func TestS3BrokenListings(t *testing.T) {
+	const (
+		truncated = "<IsTruncated>true</IsTruncated>"
+		object    = "<Contents><Key>dir/a</Key><Size>1</Size></Contents>"
+	)
+	pages := make(chan string, 2)
+	endpoint := serve(t, func(w http.ResponseWriter, _ *http.Request) {
+		page := truncated + "<NextContinuationToken>same</NextContinuationToken>"
+		if len(pages) > 0 {
+			page = <-pages
+		}
+		_, _ = fmt.Fprintf(w, "<ListBucketResult>%s</ListBucketResult>", page)
+	})
+	pages <- truncated + object
+	pages <- object
+	entries, err := open(t, s3Options(endpoint, nil)).List(t.Context(), "dir")
+	require.NoError(t, err)
+	require.Equal(t, []Entry{{Key: "dir/a", Size: 1}}, entries)
+
+	opt := s3Options(endpoint, nil)
+	opt.Timeout = 200 * time.Millisecond
+	_, err = open(t, opt).List(t.Context(), "dir")
+	require.ErrorIs(t, err, ErrUnavailable, "an endless listing ends")
+}
+
+func TestS3ReadsRotatedCredentials(t *testing.T) {
+	opt := s3Options(serve(t, func(w http.ResponseWriter, r *http.Request) {
+		if r.Header.Get("X-Amz-Security-Token") != "new" {
+			fail(w, http.StatusBadRequest, "ExpiredToken")
+		}
+	}), nil)
+	opt.S3.CredentialsFile = filepath.Join(t.TempDir(), "credentials")
+	rotate := func(token string) {
+		text := "aws_access_key_id = id\naws_secret_access_key = secret\naws_session_token = " + token
+		require.NoError(t, os.WriteFile(opt.S3.CredentialsFile, []byte(text), 0o600))
+	}
+	rotate("old")
+	s := open(t, opt)
+	require.ErrorContains(t, s.Delete(t.Context(), "key"), "ExpiredToken")
+	rotate("new")
+	require.NoError(t, s.Delete(t.Context(), "key"), "the status is 200 instead of 204")
+}
+
 func TestS3WithAPrivateCA(t *testing.T) {
 	t.Parallel()
 	server := httptest.NewUnstartedServer(http.HandlerFunc(func(http.ResponseWriter, *http.Request) {}))

@@ -40,7 +40,7 @@ type Store interface {
 	GetRange(ctx context.Context, key string, position, size int64) ([]byte, error)
 	// List returns the objects below a directory, at any depth. A missing directory is empty.
 	List(ctx context.Context, dir string) ([]Entry, error)
-	// Dirs returns the names of the top-level directories that hold objects.
+	// Dirs returns the names of the top-level directories that hold objects. Some S3 services add those whose objects are deleted.
 	Dirs(ctx context.Context) ([]string, error)
 	// Delete removes an object, if it exists.
 	Delete(ctx context.Context, key string) error

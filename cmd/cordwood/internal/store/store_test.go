@@ -75,6 +75,17 @@ func TestNothingLeadsOutOfTheDirectory(t *testing.T) {
 
 const secret = "do-not-print-me"
 
+func TestKilledWriteDoesNotBlockItsKey(t *testing.T) {
+	root := t.TempDir()
+	require.NoError(t, os.WriteFile(filepath.Join(root, "key.tmp"), []byte("partial"), 0o600))
+	s, err := Open(root, Options{Timeout: time.Minute})
+	require.NoError(t, err)
+	require.NoError(t, s.Put(t.Context(), "key", []byte("data")))
+	data, err := s.Get(t.Context(), "key", 4)
+	require.NoError(t, err)
+	require.Equal(t, "data", string(data))
+}
+
 // s3Options has static credentials in its environment, which more extends. It ignores that of the process.
 func s3Options(endpoint string, more map[string]string) Options {
 	env := map[string]string{"AWS_ACCESS_KEY_ID": "static-id\n", "AWS_SECRET_ACCESS_KEY": secret, "AWS_REGION": "test"}
