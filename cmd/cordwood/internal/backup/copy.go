@@ -29,6 +29,7 @@ type creation struct {
 	topics []logcopy.Topic // indexed like m.Topics
 
 	versions     logcopy.Versions
+	planned      time.Time // before the offsets were read
 	starts, ends logcopy.Offsets
 
 	base, interrupted *manifest         // the previous backup, and the checkpoint that is resumed; empty if there is none
@@ -222,7 +223,7 @@ func (p *partitionCopy) copyToTarget(ctx context.Context, cursor *logcopy.Cursor
 		}
 		progress := min(chunk.End, p.target) - chunk.From
 		if p.compacted() {
-			if err := p.followCompaction(ctx, chunk, began); err != nil {
+			if err := p.followCompaction(ctx, chunk, began, cursor.LeaderEpoch()); err != nil {
 				return err
 			}
 		}
@@ -247,7 +248,7 @@ func (p *partitionCopy) restart(start int64) *logcopy.Cursor {
 	p.reused, p.added = partition{Start: start, End: start, Epoch: record.NoEpoch}, nil
 	p.mu.Unlock()
 	p.Start, p.Ranges = start, nil
-	p.compaction = compactionCheck{}
+	p.compaction = compactionCheck{cleanedBefore: p.compaction.cleanedIn}
 	p.begin(start)
 	return p.source.Cursor(p.name(), logcopy.Position{Offset: start, Epoch: record.NoEpoch})
 }

@@ -86,7 +86,7 @@ func (j *Job) plan(ctx context.Context, source *logcopy.Conn, opt CreateOptions)
 	for attempt := 1; ; attempt++ {
 		started := time.Now().UTC()
 		c := &creation{Job: j, source: source, opt: opt, objects: map[string]object{}, gone: map[string]bool{},
-			base: new(manifest), interrupted: new(manifest),
+			planned: time.Now(), base: new(manifest), interrupted: new(manifest),
 			m: &manifest{Format: format, ID: newID(started), Started: started, Selection: opt.Topics.String()}}
 		c.m.Full = c.m.ID
 		j.Meter.Begin("reading the cluster's metadata", 0)

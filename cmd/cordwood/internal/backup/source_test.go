@@ -60,6 +60,57 @@ func TestPartitionThatIsCompactedDuringEveryCopyFailsTheBackup(t *testing.T) {
 	require.Empty(t, w.listed())
 }
 
+func TestBusyCompactedPartitionBeforeKafka31(t *testing.T) {
+	t.Parallel()
+	for name, c := range map[string]struct {
+		retention string
+		failover  bool
+		want      error
+	}{
+		"new tombstones are kept": {retention: "86400000"},
+		"they may expire":         {retention: "1", want: errStale},
+		"the leader changes":      {retention: "86400000", failover: true, want: errStale},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newWorld(t, kfake.MaxVersions(kversion.V2_8_0()))
+			require.NoError(t, w.cluster.CreateTopic("c", 1, map[string]string{"cleanup.policy": "compact", "delete.retention.ms": c.retention}))
+			w.produce("c", large("a=1"), large("k=1"), large("k=2"), "z=1")
+			// Each read of the partition gets a value of k in its first fetch, which is compacted before its second.
+			fetches := 0
+			w.cluster.ControlKey(kmsg.Fetch.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+				if r.(*kmsg.FetchRequest).Topics[0].Partitions[0].FetchOffset == 0 {
+					fetches = 0
+				}
+				if fetches++; fetches == 2 {
+					w.cluster.SleepControl(func() {
+						w.produce("c", large("k=3"), large("k=4"), "z=2")
+						w.cluster.Compact()
+						w.produce("c", large("k=5"))
+						if c.failover {
+							assert.NoError(t, w.cluster.MoveTopicPartition("c", 0, 1-w.cluster.LeaderFor("c", 0)))
+						}
+					})
+				}
+				return nil, nil, false
+			})
+			w.cluster.ControlKey(kmsg.OffsetForLeaderEpoch.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
+				w.cluster.KeepControl() // no failover loses records
+				req := r.(*kmsg.OffsetForLeaderEpochRequest)
+				resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
+				resp.Topics = []kmsg.OffsetForLeaderEpochResponseTopic{{Topic: "c", Partitions: []kmsg.OffsetForLeaderEpochResponseTopicPartition{
+					{LeaderEpoch: req.Topics[0].Partitions[0].LeaderEpoch, EndOffset: maxOffset},
+				}}}
+				return resp, nil, true
+			})
+			b, err := w.try(false)
+			require.ErrorIs(t, err, c.want)
+			if err == nil {
+				require.Equal(t, []string{"0:a=1", "3:z=1", "5:k=4", "6:z=2", "9:k=4", "10:z=2", "11:k=5"}, w.records(b, "c"))
+			}
+		})
+	}
+}
+
 func TestRetentionDuringTheComparisonIsNoCompaction(t *testing.T) {
 	w := newWorld(t, kfake.MaxVersions(kversion.V2_8_0()))
 	require.NoError(t, w.cluster.CreateTopic("c", 1, map[string]string{"cleanup.policy": "compact,delete"}))

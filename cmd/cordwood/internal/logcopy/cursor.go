@@ -69,6 +69,9 @@ func (c *Conn) Cursor(p Partition, at Position) *Cursor {
 	return &Cursor{Position: at, conn: c, partition: p, checkedIn: record.NoEpoch}
 }
 
+// LeaderEpoch returns the epoch of the leader that served the last chunk.
+func (c *Cursor) LeaderEpoch() int32 { return c.checkedIn }
+
 // Next returns the next chunk, which the caller expects to exist. Errors: ErrDiverged, ErrTopicGone, *DeletedError,
 // record.ErrCorruptBatch, and those of the request.
 func (c *Cursor) Next(ctx context.Context) (Chunk, error) {
