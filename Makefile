@@ -22,6 +22,7 @@ FUZZ_FOR ?= 10s
 FUZZERS ?=
 PAGE    ?=
 MINIO   ?= $(shell command -v minio)
+WEED    ?= $(shell command -v weed)
 # Most tests wait for timers, so more of them run at once than there are cores. Vet is left to make lint.
 TAGGED   = go test -tags "hashicorpmetrics integration" -vet=off -count 1 -timeout 90m
 E2E      = -v -target $@ -parallel $(AT_ONCE) -rounds $(ROUNDS) -seed $(SEED)
@@ -294,9 +295,10 @@ lost-majority: build ## kill two of three nodes, and compare what the last one a
 	$(LOOP) -run TestLostMajority
 
 .PHONY: backup-s3
-backup-s3: build ## back up a cluster under load to a local MinIO, destroy it and restore it (MINIO=/path/to/minio)
+backup-s3: build ## back up to local MinIO and SeaweedFS servers, also through faults, and restore (MINIO=/path/to/minio WEED=/path/to/weed)
 	@test -n "$(MINIO)" || { echo "backup-s3 needs a MinIO server, such as conda-forge's minio-server: name it with MINIO=" >&2; exit 1; }
-	$(LOOP) -run TestBackupToMinIO -minio "$(MINIO)"
+	@test -n "$(WEED)" || echo "SKIPPED: the tests with SeaweedFS, such as conda-forge's seaweedfs: name its weed program with WEED="
+	$(LOOP) -run TestBackupToS3 -minio "$(MINIO)" -weed "$(WEED)"
 
 .PHONY: backup-kafka
 backup-kafka: build ## back up Kafka 2.3, 2.8, 3.9 and 4.4, and restore each into Cordwood (needs Java and Maven)
