@@ -161,7 +161,7 @@ func (c *creation) writeCheckpoint(ctx context.Context) error {
 	written, durable := c.uploads.progress()
 	useful := c.checkpointed
 	for _, p := range c.copies {
-		t := &c.m.Topics[p.topicIndex]
+		t := p.topic
 		if !t.canBeContinued() {
 			continue
 		}

@@ -46,12 +46,12 @@ type compactionCheck struct {
 	beforeGap  []byte  // sum of copied at that offset; nil if there was no such chunk after the first
 }
 
-func (p *partitionCopy) compacted() bool { return p.m.Topics[p.topicIndex].hasPolicy("compact") }
+func (p *partitionCopy) compacted() bool { return p.topic.hasPolicy("compact") }
 
 // followCompaction handles each chunk of a compacted partition, whose fetch began at a time. If it lacks records, compaction may have
 // removed them for newer values beyond the target, so the copy continues to the current high watermark.
 func (p *partitionCopy) followCompaction(ctx context.Context, chunk logcopy.Chunk, began time.Time, leaderEpoch int32) error {
-	check, t := &p.compaction, &p.m.Topics[p.topicIndex]
+	check, t := &p.compaction, p.topic
 	switch {
 	case check.copied == nil:
 		check.copied, check.firstRead = newDigest(), began

@@ -75,8 +75,8 @@ func (c *creation) copyRecords(ctx context.Context) error {
 			}
 			t.Partitions[n] = partition{Start: reused.Start, End: reused.End, Epoch: reused.Epoch, Ranges: reused.Ranges}
 			total += max(0, c.ends[i][n]-reused.End)
-			c.copies = append(c.copies,
-				&partitionCopy{creation: c, partition: &t.Partitions[n], topicIndex: i, number: n, target: c.ends[i][n], reused: reused})
+			c.copies = append(c.copies, &partitionCopy{creation: c, partition: &t.Partitions[n], topic: t, topicIndex: i, number: n,
+				target: c.ends[i][n], reused: reused})
 		}
 	}
 	c.Meter.Begin("copying", total)
@@ -127,6 +127,7 @@ func (c *creation) reusable(t, old *topic, n int, start int64) partition {
 type partitionCopy struct {
 	*creation
 	*partition
+	topic              *topic
 	topicIndex, number int
 	target             int64 // it ends at or above this offset
 
@@ -286,6 +287,6 @@ func (p *partitionCopy) flush(end int64) {
 	p.mu.Lock()
 	p.added = append(p.added, p.open)
 	p.mu.Unlock()
-	p.uploads.add(rangeRef{&p.open.offsetRange, &p.m.Topics[p.topicIndex], p.number}, p.batches, p.memory)
+	p.uploads.add(rangeRef{&p.open.offsetRange, p.topic, p.number}, p.batches, p.memory)
 	p.begin(end)
 }

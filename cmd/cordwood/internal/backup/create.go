@@ -203,7 +203,8 @@ func (c *creation) dropDeletedTopics(ctx context.Context) error {
 	for _, name := range slices.Sorted(maps.Keys(c.gone)) {
 		c.omit("topic %s: it was deleted during the backup", name)
 	}
-	c.m.Topics = slices.DeleteFunc(c.m.Topics, func(t topic) bool { return c.gone[t.Name] })
+	// The copies still point into the old slice, for a last checkpoint.
+	c.m.Topics = slices.DeleteFunc(slices.Clone(c.m.Topics), func(t topic) bool { return c.gone[t.Name] })
 	c.m.Offsets = slices.DeleteFunc(c.m.Offsets, func(o groupOffset) bool { return c.gone[o.Topic] })
 	return nil
 }

@@ -7,10 +7,12 @@ import (
 	"path/filepath"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"syscall"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -176,15 +178,20 @@ func TestBackupThatIsResumedWhileItRuns(t *testing.T) {
 			var second *Created
 			var secondErr error
 			var once sync.Once
+			var checkpoints atomic.Int64
+			var secondDone atomic.Bool
 			w.CheckpointInterval = time.Millisecond
 			w.Store = hooked{w.disk, func(key string) error {
-				for strings.HasSuffix(key, "/1") && len(w.files("*/checkpoints/*-????????")) == 0 && second == nil &&
-					client.Pause(t.Context(), time.Millisecond) {
+				if strings.Contains(key, "/checkpoints/") && checkpoints.Add(1) > 1 && !secondDone.Load() {
+					return syscall.EIO // the first checkpoint is complete, and stays as it is
+				}
+				for strings.HasSuffix(key, "/1") && checkpoints.Load() < 2 && client.Pause(t.Context(), time.Millisecond) {
 				}
 				if c.pauseAt(key) {
 					once.Do(func() {
 						w.produce("t", "new")
 						second, secondErr = storeWorld(t, w.dir).Create(t.Context(), w.conn, CreateOptions{TxnWait: time.Minute})
+						secondDone.Store(true)
 					})
 				}
 				if c.fault != nil {
@@ -206,6 +213,39 @@ func TestBackupThatIsResumedWhileItRuns(t *testing.T) {
 			require.Contains(t, w.listed(), first.ID)
 		})
 	}
+}
+
+// failedListing fails the listing of a whole directory, which is the last step before the manifest.
+type failedListing struct{ store.Store }
+
+func (s failedListing) List(ctx context.Context, dir string) ([]store.Entry, error) {
+	if validID.MatchString(dir) {
+		return nil, syscall.EIO
+	}
+	return s.Store.List(ctx, dir)
+}
+
+func TestCheckpointAfterATopicWasDeleted(t *testing.T) {
+	t.Parallel()
+	w := newWorld(t)
+	require.NoError(t, w.cluster.CreateTopic("u", 1, nil))
+	w.produce("t", "a")
+	w.produce("u", "b")
+	w.atFetch(0, func() { assert.NoError(t, w.cluster.DeleteTopic("t")) })
+	w.Store = failedListing{w.disk}
+	_, err := w.try(false)
+	require.ErrorIs(t, err, syscall.EIO)
+	w.Store = w.disk
+	b := w.create(false)
+	require.Equal(t, b.Bytes, b.ResumedBytes)
+	require.Equal(t, []string{"0:b"}, w.records(b, "u"))
+}
+
+func TestManifestThatTheStoreDropsFailsTheBackup(t *testing.T) {
+	w := newWorld(t)
+	w.Store = sizes{w.disk, new([]int)}
+	_, err := w.try(false)
+	require.ErrorIs(t, err, ErrDamaged)
 }
 
 func TestPruneOfResumableBackups(t *testing.T) {
