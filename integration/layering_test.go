@@ -53,7 +53,9 @@ var rules = []rule{
 		"it knows a cluster only by its answers"},
 	{"transport/client/clienttest", "transport/dialect fsm/metadata fsm/group", "it only imitates the answers of a node"},
 	{"transport/admin", "", "it uses the node only through its own interfaces"},
-	{"transport/console", "transport/client transport/dialect fsm/metadata fsm/promise docs",
+	{"transport/console/internal/search", "transport/client logstore/record", "it examines the batches that it is given"},
+	{"transport/console", "transport/console/internal/ transport/client transport/dialect " +
+		"fsm/access fsm/metadata fsm/promise logstore/record docs",
 		"it shows what any client could learn, and asks with the rights of whoever looks"},
 	{"transport/schemas", "", "it reads what a schema registry describes, and knows no cluster"},
 	{"transport/rpc", "transport transport/certs", "it sends requests to other nodes and does not know what they mean"},

@@ -55,6 +55,7 @@ type Console struct {
 	opt      Options
 	sessions sessionPool
 	streams  chan struct{} // semaphore for event streams
+	searches searchLimits
 	handler  http.Handler
 	closed   context.Context // canceled by Close to end the event streams
 	cancel   context.CancelFunc
@@ -73,6 +74,7 @@ func New(opt Options) *Console {
 		opt.Wall = time.Now
 	}
 	c := &Console{opt: opt, streams: make(chan struct{}, streamsMax)}
+	c.searches.slots = make(chan struct{}, searchesMax)
 	c.sessions = sessionPool{opt: &c.opt, all: map[Caller]*session{}}
 	c.closed, c.cancel = context.WithCancel(context.Background())
 	mux := http.NewServeMux()
@@ -240,7 +242,7 @@ func (c *Console) api(route *route) http.Handler {
 		if !ok {
 			return
 		}
-		if route.method != http.MethodGet && caller.Principal == "" && !c.opt.Writable {
+		if route.changes() && caller.Principal == "" && !c.opt.Writable {
 			writeProblem(w, http.StatusForbidden, "read-only", "the console is read-only without authentication: run the command shown, "+
 				"or enable authentication")
 			return
@@ -254,7 +256,7 @@ func (c *Console) api(route *route) http.Handler {
 		ctx, cancel := context.WithTimeout(r.Context(), requestTimeout)
 		defer cancel()
 		r.Body = http.MaxBytesReader(w, r.Body, bodyMax)
-		v, err := route.serve(&apiRequest{Context: ctx, session: a, httpRequest: r})
+		v, err := route.serve(&apiRequest{Context: ctx, session: a, httpRequest: r, searches: &c.searches})
 		if err != nil {
 			if !errors.Is(err, context.Canceled) {
 				c.opt.Logger.Debug("console request failed", "path", r.URL.Path, "client", r.RemoteAddr, "err", err)

@@ -73,6 +73,8 @@ func schemaOf(t reflect.Type, schemas object) object {
 	switch t {
 	case reflect.TypeFor[Values]():
 		return object{"type": "array", "items": object{"type": []string{"number", "null"}}}
+	case reflect.TypeFor[[]byte]():
+		return object{"type": []string{"string", "null"}, "contentEncoding": "base64"}
 	}
 	switch t.Kind() {
 	case reflect.Pointer:

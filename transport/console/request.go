@@ -26,6 +26,7 @@ type apiRequest struct {
 	context.Context
 	*session
 	httpRequest *http.Request
+	searches    *searchLimits
 }
 
 // badRequest is an error with HTTP status 400.

@@ -16,6 +16,12 @@ type param struct{ name, kind, description string }
 
 const get = http.MethodGet
 
+// searchPath only reads. It takes a POST because the cursor of a topic with many partitions does not fit into a URL.
+const searchPath = "/v1/topics/{topic}/search"
+
+// changes reports whether the route can change the cluster.
+func (r *route) changes() bool { return r.method != get && r.path != searchPath }
+
 // rangeParam documents the parameter of apiRequest.wantsDay.
 func rangeParam(step string) param {
 	return param{"range", "string", "15m, a point each " + step + ", or 24h, a point each minute"}
@@ -37,11 +43,16 @@ var routes = []route{
 	{get, "/v1/topics/{topic}/safety", "Offsets held by each replica of a partition, and the effect of node failures", []param{
 		{"partition", "integer", "0 unless given"}, {"down", "string", "nodes to assume dead, such as 1,2"},
 		{"power", "boolean", "they lose power, too"}}, nil, Survival{}, serveSurvival},
-	{get, "/v1/topics/{topic}/records", "Records, the newest first", []param{
+	{get, "/v1/topics/{topic}/records", "One page of records, the newest first. Filters apply only to that page: see search", []param{
 		{"partition", "integer", "only of this one"}, {"at", "integer", "from this offset on"},
 		{"time", "integer", "from this time on, in milliseconds since 1970"}, {"after", "string", "after these offsets, such as 0:1200,1:77"},
-		{"limit", "integer", "1 to 200; of each partition where a start is given"}, {"q", "string", "text in key, value or headers"}},
+		{"limit", "integer", "1 to 200; of each partition where a start is given"}, {"q", "string", "text in key, value or headers"},
+		{"key", "string", "text in the key"}, {"value", "string", "text in the value"}, {"header", "string", "name, or name=text"},
+		{"exact", "boolean", "compare whole fields, with case"}},
 		nil, Records{}, serveRecords},
+	{http.MethodPost, searchPath, "Search a range of records for about a second. Repeat the request with the cursor of the response, " +
+		"after throttleMillis, until the cursor is null or the search is stalled. The result is partial unless complete is true",
+		nil, searchRequest{}, searchResponse{}, serveSearch},
 	{http.MethodPost, "/v1/topics/{topic}/records", "Produce a record and trace its replication", nil, NewRecord{}, Written{}, serveProduce},
 	{get, "/v1/topics/{topic}/latency", "Commit latency under each commit rule",
 		[]param{{"window", "integer", "seconds that steady.recent covers: 10 to 300; 60 unless given"}}, nil, Latency{}, serveLatency},

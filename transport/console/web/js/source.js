@@ -12,8 +12,8 @@ class ApiError extends Error {
 	}
 }
 
-/** Sends a request to /v1, omitting null and empty params. Throws an ApiError. */
-export async function request(path, params = {}, { method = 'GET', body } = {}) {
+/** Sends a request to /v1, omitting null and empty params. Throws an ApiError, also if signal aborts it. */
+export async function request(path, params = {}, { method = 'GET', body, signal } = {}) {
 	const url = new URL(`v1/${path}`, base);
 	for (const [k, v] of Object.entries(params))
 		for (const x of [v].flat()) if (x !== null && x !== undefined && x !== '') url.searchParams.append(k, x);
@@ -21,7 +21,7 @@ export async function request(path, params = {}, { method = 'GET', body } = {}) 
 	try {
 		response = await fetch(url, {
 			method,
-			signal: AbortSignal.timeout(20_000),
+			signal: AbortSignal.any([AbortSignal.timeout(20_000), signal].filter(Boolean)),
 			...(body && { body: JSON.stringify(body), headers: { 'Content-Type': 'application/json' } }),
 		});
 	} catch {

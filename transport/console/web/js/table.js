@@ -74,14 +74,19 @@ function csvCell(value) {
 	return /[",;\t\r\n]/.test(text) ? `"${text.replaceAll('"', '""')}"` : text;
 }
 
+/** @type {(cells: (string | number | null)[]) => string} */
+export const csvLine = (cells) => cells.map((x) => csvCell(x ?? '')).join(',');
+
+/** @type {(name: string, file: Blob) => void} */
+export function download(name, file) {
+	const a = h('a', { download: name, href: URL.createObjectURL(file) });
+	a.click();
+	URL.revokeObjectURL(a.href);
+}
+
 /** A button that downloads lines(), a header and its rows, as CSV. */
 export function csvButton(name, lines) {
-	const onclick = () => {
-		const text = lines().map((l) => l.map((x) => csvCell(x ?? '')).join(','));
-		const a = h('a', { download: name, href: URL.createObjectURL(new Blob([text.join('\n')], { type: 'text/csv' })) });
-		a.click();
-		URL.revokeObjectURL(a.href);
-	};
+	const onclick = () => download(name, new Blob([lines().map(csvLine).join('\n')], { type: 'text/csv' }));
 	return h('button', { class: 'btn', type: 'button', onclick }, 'Export CSV');
 }
 
@@ -147,13 +152,14 @@ export function virtualTable({ label, columns, row }) {
 			(at === first || (Math.abs(at - first) < overscan - 2 && at > 0 && at < items.length - n))
 		)
 			return;
+		const resized = pool.length !== n;
 		while (pool.length < n) {
 			const r = row();
 			pool.push(r);
 			after.before(r.el);
 		}
 		while (pool.length > n) pool.pop().el.remove();
-		const moved = first < 0 ? n : at - first,
+		const moved = first < 0 || resized ? n : at - first,
 			now = Date.now();
 		first = at;
 		before.firstChild.style.height = `${at * height}px`;
@@ -217,7 +223,7 @@ export function virtualTable({ label, columns, row }) {
 				layout();
 			}
 		},
-		tick: (t) => show(t),
+		tick: (t) => (first < 0 ? layout() : show(t)), // after a resize, the rows have no items until the next layout
 		/** The items that have a row now. */
 		seen: () => (first < 0 ? [] : items.slice(first, first + pool.length)),
 	};

@@ -1,209 +1,260 @@
-import { $, h, list, setText, attr, cmd, errorHandler } from '../dom.js';
-import { int, bytes, clock, timestamp, indent } from '../format.js';
-import { quote } from '../change.js';
-import { request, poll } from '../source.js';
+import { h, setText, setQuery, errorHandler } from '../dom.js';
+import { int, bytes, count, span } from '../format.js';
+import { recordTable } from '../records.js';
+import { steps, collect, exportFormats, exportBytesMax } from '../search.js';
+import { poll } from '../source.js';
+import { download } from '../table.js';
 
-const starts = { newest: 'Newest', first: 'From the beginning', time: 'From a time', offset: 'From an offset' };
-const maxRows = 200;
+const ranges = { live: 'Live', all: 'All records', time: 'Time range', offset: 'Offset range' };
+const textFields = { q: 'Text in key, value or header', key: 'Key', value: 'Value', header: 'Header: name or name=text' };
+const liveRows = 25,
+	pageSize = 100;
 
-/** The Messages tab of a topic: live, or from an offset or time. Record contents are rendered as text and never as HTML. */
+const button = (text, onclick) => h('button', { class: 'btn', type: 'button', onclick }, text);
+const hasFilter = (query) => Object.keys(textFields).some((name) => query[name]);
+const showNotes = (box, notes) => box.replaceChildren(...notes.map((x) => h('p', { class: 'wait' }, x)));
+
+/** The Messages tab of a topic: its newest records as they arrive, or a search. */
 export function messagesTab(panel, topicInfo) {
-	const url = `${topicInfo.path}/records`;
-	let rows = [],
-		next = null, // next offset of the live view, by partition
-		opened = null,
-		paused = false,
-		waiting = 0,
-		from = 'newest';
-	const body = h('tbody');
-	const pauseButton = h('button', {
-		class: 'btn',
-		type: 'button',
-		'aria-pressed': 'false',
-		onclick: () => {
-			paused = !paused;
-			waiting = 0;
-			if (!paused) opened = null;
-			draw();
-		},
+	const results = h('div');
+	let stop = () => {};
+	const form = searchForm(topicInfo, start);
+	function start() {
+		stop();
+		results.replaceChildren();
+		const query = form.query();
+		stop = form.isLive() ? liveView(results, topicInfo, query, form.searchAll) : searchView(results, topicInfo, query);
+	}
+	panel.append(form.el, results);
+	start();
+	return () => stop();
+}
+
+/** Converts milliseconds since 1970 to the value of a datetime-local input. */
+function localTime(millis) {
+	const shifted = new Date(millis - new Date(millis).getTimezoneOffset() * 60_000);
+	return Number.isNaN(shifted.getTime()) ? '' : shifted.toISOString().slice(0, 23);
+}
+
+/** The criteria, which are kept in the URL. Times are stored as milliseconds, so that a link means the same in every time zone. */
+function searchForm(topicInfo, submit) {
+	const url = new URLSearchParams(location.search);
+	const select = (name, label, options, onchange) =>
+		h(
+			'select',
+			{ class: 'field', name, 'aria-label': label, onchange },
+			options.map(([value, text]) => h('option', { value, selected: value === url.get(name) }, text)),
+		);
+	const checkbox = (name) => h('input', { type: 'checkbox', name, checked: url.has(name), onchange: submit });
+	const texts = Object.entries(textFields).map(([name, label]) =>
+		h('input', { class: 'field', type: 'search', name, placeholder: label, 'aria-label': label, spellcheck: 'false', value: url.get(name) }),
+	);
+	const range = select('in', 'Range', Object.entries(ranges), () => {
+		showBounds(() => null);
+		if (!hasBounds()) submit();
 	});
-	const filter = h('input', { class: 'field', type: 'search', placeholder: 'Text in key, value or header', 'aria-label': 'Filter records', oninput: () => begin() });
-	const position = h('input', { class: 'field', 'aria-label': 'Where to start', hidden: true, onchange: () => begin() });
-	const start = h(
-		'select',
-		{
-			class: 'field',
-			'aria-label': 'Start',
-			onchange: () => {
-				from = start.value;
-				position.hidden = from === 'newest' || from === 'first';
-				position.type = from === 'time' ? 'datetime-local' : 'number';
-				position.value = from === 'offset' ? '0' : '';
-				begin();
-			},
-		},
-		Object.entries(starts).map(([id, text]) => h('option', { value: id }, text)),
-	);
-	const partition = h(
-		'select',
-		{ class: 'field', 'aria-label': 'Partition', onchange: () => begin() },
-		h('option', { value: '' }, 'All partitions'),
-		topicInfo.partitions.map((p) => h('option', { value: p.id }, `Partition ${p.id}`)),
-	);
-	const summary = h('span', { class: 'end' });
-	const errorBox = h('div'),
-		warnings = h('div');
-	const head = (text, width, cls) => h('th', { style: width && `width:${width}px`, class: cls, scope: 'col' }, text);
-	panel.append(
-		h('div', { class: 'tools' }, filter, start, position, partition, pauseButton, h('a', { class: 'btn', href: '#write' }, 'Produce'), summary),
-		errorBox,
-		warnings,
+	const partitions = [['', 'All partitions'], ...topicInfo.partitions.map((p) => [String(p.id), `Partition ${p.id}`])];
+	const partition = select('partition', 'Partition', partitions, submit);
+	const [exact, committed] = [checkbox('exact'), checkbox('committed')];
+	const [from, to] = ['from', 'to'].map((name) => h('input', { class: 'field', name }));
+	const boundLabels = [h('label', {}, 'From', from), h('label', {}, 'To', to)];
+	const committedLabel = h('label', { title: 'Leave out aborted and open transactions' }, committed, 'Committed only');
+	const isLive = () => range.value === 'live';
+	const hasBounds = () => range.value === 'time' || range.value === 'offset';
+
+	function showBounds(valueOf) {
+		for (const label of boundLabels) label.hidden = !hasBounds();
+		for (const input of [from, to]) {
+			const value = valueOf(input.name) || '';
+			if (range.value === 'time') Object.assign(input, { type: 'datetime-local', step: 'any', min: '', value: value && localTime(Number(value)) });
+			else Object.assign(input, { type: 'number', step: 1, min: 0, value });
+		}
+	}
+	function bound(input) {
+		if (!hasBounds() || !input.value) return null;
+		return range.value === 'time' ? new Date(input.value).getTime() : Number(input.value);
+	}
+	/** Returns the search request, and stores the criteria in the URL. */
+	function query() {
+		const criteria = { ...Object.fromEntries(texts.map((x) => [x.name, x.value])), exact: exact.checked, committed: committed.checked };
+		const [first, last] = [bound(from), bound(to)];
+		setQuery({ ...criteria, in: !isLive() && range.value, partition: partition.value, from: first?.toString(), to: last?.toString() });
+		committedLabel.hidden = isLive();
+		const bounds = range.value === 'time' ? { fromTime: first, toTime: last } : { fromOffset: first, toOffset: last };
+		return { ...criteria, ...bounds, partition: partition.value ? Number(partition.value) : null };
+	}
+	function searchAll() {
+		range.value = 'all';
+		submit();
+	}
+	const onsubmit = (e) => {
+		e.preventDefault();
+		if (isLive()) searchAll(); // the live view would search only the newest records
+		else submit();
+	};
+	showBounds((name) => url.get(name));
+	const el = h(
+		'form',
+		{ class: 'criteria', role: 'search', 'aria-label': 'Records', onsubmit },
+		h('div', { class: 'tools' }, texts, h('button', { class: 'btn main' }, 'Search')),
 		h(
 			'div',
-			{ class: 'scroll-x' },
-			h(
-				'table',
-				{ class: 'tbl', style: 'table-layout:fixed', 'aria-label': 'Records' },
-				h('thead', {}, h('tr', {}, head('Time', 92), head('Partition', 84, 'opt num'), head('Offset', 118, 'opt num'), head('Key', 130, 'opt'), head('Value'))),
-				body,
-			),
+			{ class: 'tools' },
+			range,
+			boundLabels,
+			partition,
+			h('label', { title: 'Compare whole fields, with case' }, exact, 'Exact match'),
+			committedLabel,
+			h('a', { class: 'btn', href: '#write', style: 'margin-left:auto' }, 'Produce'),
 		),
 	);
-	const id = (r) => `${r.partition}:${r.offset}`;
-	const brief = (t) => ({ null: 'null', binary: `${bytes(t.size)}: ${t.text.slice(0, 60)}` })[t.kind] ?? (t.text.slice(0, 300) || 'empty');
+	return { el, query, isLive, searchAll };
+}
 
-	function make(r) {
-		const open = h(
-			'button',
-			{
-				class: 'btn text mono',
-				type: 'button',
-				'aria-expanded': 'false',
-				style: 'color:var(--ink);max-width:100%;overflow:hidden;text-overflow:ellipsis;display:block;text-align:left',
-				onclick: () => {
-					opened = opened === id(r) ? null : id(r);
-					paused = Boolean(opened) || paused;
-					draw();
-				},
-			},
-			brief(r.value),
-		);
-		return h(
-			'tr',
-			{},
-			h('td', { class: 'quiet', title: timestamp(r.time) }, clock(r.time)),
-			h('td', { class: 'opt num quiet' }, r.partition),
-			h('td', { class: 'opt num' }, int(r.offset)),
-			h('td', { class: `mono cut opt ${r.key.kind === 'null' ? 'faint' : ''}` }, brief(r.key)),
-			h('td', { class: 'cut' }, open),
-		);
-	}
-	const pretty = (t) => {
-		if (t.kind === 'null') return 'null';
-		if (t.kind !== 'json' || t.cut) return t.text;
-		return indent(t.text);
+/** Follows the end of the topic. Returns a function that stops it. */
+function liveView(box, topicInfo, query, searchAll) {
+	let rows = [],
+		next = null, // offsets by partition
+		unread = 0, // offsets that the filter has not seen
+		paused = false,
+		held = []; // what has arrived during the pause
+	const status = h('p', { class: 'quiet' }),
+		errorBox = h('div'),
+		notes = h('div', { class: 'notes' });
+	const setPaused = (value) => {
+		paused = value;
+		draw();
 	};
-	function details(r) {
-		const value = h('pre', { tabindex: '0' }, pretty(r.value));
-		const showAll =
-			r.value.cut &&
-			h(
-				'button',
-				{
-					class: 'btn text',
-					type: 'button',
-					onclick: async () => {
-						const response = await request(url, { partition: r.partition, at: r.offset, limit: 1 }).catch(() => null);
-						const one = response?.records.find((x) => id(x) === id(r));
-						if (one) value.textContent = pretty(one.value) + (one.value.cut ? '\n… truncated' : '');
-						showAll.remove();
-					},
-				},
-				`Show all ${bytes(r.value.size)}`,
-			);
-		return h(
-			'tr',
-			{},
-			h(
-				'td',
-				{ colspan: 5, style: 'padding:0' },
-				h(
-					'div',
-					{ class: 'record' },
-					h('div', {}, h('h2', {}, `Value, ${r.value.kind === 'null' ? 'null' : `${r.value.from || r.value.kind}, ${bytes(r.value.size)}`}`), value, showAll),
-					h(
-						'div',
-						{},
-						h('h2', {}, 'Key'),
-						h('pre', { tabindex: '0' }, pretty(r.key)),
-						h('h2', { style: 'margin-top:var(--s4)' }, 'Headers'),
-						r.headers.length
-							? h('p', { class: 'mono' }, r.headers.map(([k, v]) => [h('span', { class: 'quiet' }, `${k} `), v, h('br')]))
-							: h('p', { class: 'quiet' }, 'none'),
-						h('p', { class: 'quiet small', style: 'margin:var(--s4) 0' }, `${timestamp(r.time)}, partition ${r.partition}, offset ${int(r.offset)}, compressed with ${r.codec}`),
-						cmd(`cordwood consume ${quote(topicInfo.name)} -p ${r.partition} -O ${r.offset} -n 1`),
-					),
-				),
-			),
-		);
+	const pauseButton = button('Pause', () => setPaused(!paused));
+	const table = recordTable(topicInfo, () => setPaused(true));
+	function draw() {
+		if (!paused) rows = [...held.splice(0), ...rows].slice(0, liveRows);
+		const partial = hasFilter(query) && unread > 0;
+		const state = paused ? `Paused${held.length ? '. Newer records have arrived' : ''}.` : `Live: the newest ${liveRows}.`;
+		setText(status, partial ? `${state} Partial: ${count(unread, 'record')} not searched.` : state);
+		setText(pauseButton, paused ? 'Resume' : 'Pause');
+		table.show(rows, hasFilter(query) ? 'None of the newest records matches.' : 'No records.');
+	}
+	box.append(
+		h('div', { class: 'tools outcome' }, status, hasFilter(query) && button('Search all records', searchAll), pauseButton),
+		errorBox,
+		notes,
+		table.el,
+	);
+	const { q, key, value, header, exact, partition } = query;
+	const position = () => (next ? { after: next.map((x) => x.join(':')).join(','), limit: 100 } : { limit: liveRows });
+	const show = (response) => {
+		const offsets = Object.entries(response.next);
+		unread = (next ? unread : 0) + response.unread;
+		next = offsets.length ? offsets : null;
+		held = [...response.records, ...held].slice(0, liveRows);
+		showNotes(notes, response.missing);
+		draw();
+	};
+	const params = () => ({ q, key, value, header, exact, partition, ...position() });
+	return poll(`${topicInfo.path}/records`, params, show, { failed: errorHandler(errorBox) }).stop;
+}
+
+/** Describes how far a search has come. */
+function coverage(step) {
+	if (!step.cursor) return `${count(step.examined, 'record')} searched`;
+	const percent = Math.floor((100 * (step.total - step.left)) / step.total);
+	const throttled = step.throttleMillis ? `, waiting ${span(step.throttleMillis / 1000)} for a quota` : '';
+	return `${count(step.examined, 'record')} searched, ${percent}% of the range${throttled}`;
+}
+
+/** Searches page by page, and exports. Returns a function that stops it. */
+function searchView(box, topicInfo, query) {
+	const pages = [[]];
+	let page = 0,
+		last = null, // the latest step
+		running = null; // the AbortController of the search or export
+	const status = h('p', { role: 'status' }),
+		progress = h('progress', { 'aria-label': 'Progress' }),
+		errorBox = h('div'),
+		notes = h('div', { class: 'notes' }),
+		pageNumber = h('span', { class: 'quiet' }),
+		failed = errorHandler(errorBox),
+		table = recordTable(topicInfo, () => {});
+	const stopButton = button('Stop', () => running?.abort()),
+		continueButton = button('Continue', search),
+		previousButton = button('Previous', () => turnTo(page - 1)),
+		nextButton = button('Next', () => turnTo(page + 1)),
+		exportButtons = Object.entries(exportFormats).map(([format, { name }]) => button(`Export ${name}`, () => exportAll(format)));
+	const isFull = () => pages.at(-1).length >= pageSize;
+	const hasMore = () => !last || Boolean(last.cursor);
+
+	function showProgress(text, step) {
+		setText(status, text);
+		status.className = running || step?.complete ? '' : 'wait';
+		if (step?.total) Object.assign(progress, { max: step.total, value: step.total - step.left });
+		else progress.removeAttribute('value');
+		showNotes(notes, step?.missing || []);
 	}
 	function draw() {
-		const some = rows.slice(0, from === 'newest' ? 25 : maxRows);
-		list(
-			body,
-			some.length ? some.flatMap((r) => (id(r) === opened ? [r, { ...r, more: true }] : [r])) : [{ none: true }],
-			(r) => (r.none ? 'none' : id(r) + (r.more ? '+' : '')),
-			(r) => (r.none ? h('tr', {}, h('td', { colspan: 5, class: 'quiet' }, filter.value ? from === 'newest' ? 'None of the newest 25 of each partition has this text.' : 'None of these records has this text.' : 'No records here.')) : r.more ? details(r) : make(r)),
-			(el, r) => {
-				const b = $('button[aria-expanded]', el);
-				if (b && !r.more) attr(b, 'aria-expanded', String(id(r) === opened));
-			},
-		);
-		pauseButton.hidden = from !== 'newest';
-		attr(pauseButton, 'aria-pressed', String(paused));
-		setText(pauseButton, paused ? 'Resume' : 'Pause');
-		setText(summary, paused ? `Paused. ${int(waiting)} newer` : from === 'newest' ? 'Live: the newest 25' : `${int(some.length)} records`);
+		const matches = count(pages.flat().length, 'match', 'matches');
+		const state = running ? 'Searching' : last?.complete ? 'Complete' : 'Partial';
+		showProgress(last ? `${state}: ${matches}, ${coverage(last)}.` : `${state}: nothing searched yet.`, last);
+		progress.hidden = stopButton.hidden = !running;
+		continueButton.hidden = Boolean(running) || !hasMore() || isFull();
+		previousButton.disabled = page === 0;
+		nextButton.disabled = page === pages.length - 1 && !(hasMore() && isFull() && !running);
+		for (const b of exportButtons) b.hidden = Boolean(running);
+		setText(pageNumber, `Page ${int(page + 1)}`);
+		const ifEmpty = last?.complete && page === 0 ? 'No record in this range matches.' : 'No further matches so far.';
+		table.show(pages[page].toSorted((a, b) => a.time - b.time), ifEmpty);
 	}
-	const failed = errorHandler(errorBox);
-	const missing = (response) => warnings.replaceChildren(...response.missing.map((x) => h('p', { class: 'wait' }, x)));
-
-	let generation = 0;
-	async function begin() {
-		const n = ++generation;
-		next = opened = null;
-		live?.refresh(); // discard responses to earlier requests
-		const at = { newest: {}, first: { at: 0 }, offset: { at: position.value || 0 }, time: { time: position.value ? new Date(position.value).getTime() : Date.now() - 3_600_000 } }[from];
-		const params = { ...at, partition: partition.value, q: filter.value, limit: from === 'newest' ? 25 : 100 };
-		let response = null;
-		while (!response) {
-			response = await request(url, params).catch((e) => {
-				if (n === generation) failed(e);
-			});
-			if (!response) await new Promise((done) => setTimeout(done, 3000));
-			if (n !== generation) return;
-		}
+	/** Runs work(signal), which the Stop button aborts, and returns its result. */
+	async function run(work) {
+		running = new AbortController();
 		failed(null);
-		rows = from === 'newest' ? response.records : response.records.reverse();
-		next = response.next;
-		missing(response);
 		draw();
+		const result = await work(running.signal).catch(failed);
+		running = null;
+		draw();
+		return result;
 	}
-	let live = null;
-	begin();
-	live = poll(
-		() => (next && from === 'newest' ? url : null),
-		() => ({ after: Object.entries(next || {}).map((x) => x.join(':')).join(','), partition: partition.value, q: filter.value, limit: 100 }),
-		(response) => {
-			next = response.next;
-			missing(response);
-			if (paused) waiting += response.records.length;
-			else rows = [...response.records, ...rows].slice(0, maxRows);
+	function search() {
+		return run(async (signal) => {
+			const limit = () => pageSize - pages.at(-1).length;
+			for await (last of steps(topicInfo.path, query, { after: last, limit, signal })) {
+				pages.at(-1).push(...last.records);
+				draw();
+				if (isFull()) return;
+			}
+		});
+	}
+	function turnTo(n) {
+		page = n;
+		if (n < pages.length) {
 			draw();
-		},
-		{ failed },
+			return;
+		}
+		pages.push([]);
+		search();
+	}
+	async function exportAll(format) {
+		const report = (step, records) => showProgress(`Exporting: ${count(records, 'match', 'matches')}, ${coverage(step)}.`, step);
+		const result = await run((signal) => {
+			showProgress('Exporting.');
+			return collect(topicInfo, query, { format, signal, progress: report });
+		});
+		if (!result) return;
+		const { complete, cursor, stalled } = result.last;
+		download(`${topicInfo.name}${complete ? '' : '-partial'}.${format}`, result.file);
+		const tooLarge = cursor && !stalled ? ` An export ends at ${bytes(exportBytesMax)}: narrow the range.` : '';
+		showProgress(`${complete ? 'Exported' : 'Partial export:'} ${count(result.records, 'record')}.${tooLarge}`, result.last);
+	}
+
+	box.append(
+		h('div', { class: 'tools outcome' }, status, progress, stopButton, continueButton, exportButtons),
+		errorBox,
+		notes,
+		table.el,
+		h('div', { class: 'tools outcome' }, previousButton, nextButton, pageNumber),
 	);
-	return () => {
-		generation++;
-		live.stop();
-	};
+	if (query.toTime)
+		box.append(h('p', { class: 'quiet small' }, 'Each partition is searched up to its first record after the end time. If timestamps are out of order, widen the range.'));
+	search();
+	return () => running?.abort();
 }
