@@ -182,6 +182,10 @@ console-test: build ## drive the console in a browser against three live nodes (
 console-smoke: build ## the short form of console-test: every page once, without timing assertions
 	integration/console/run.sh smoke
 
+.PHONY: console-checks
+console-checks: build ## run the console's advice after real failures; search ten million records and report the node's memory
+	$(LOOP) -run 'TestConsoleAdvice|TestConsoleSearchOfTenMillion'
+
 .PHONY: monitoring-test
 monitoring-test: build ## fire every alert with a real fault and run every dashboard query (needs Prometheus; PROMETHEUS=/path/to/it)
 	$(LOOP) -run TestAlertsAndDashboards -prometheus "$(PROMETHEUS)"

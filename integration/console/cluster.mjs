@@ -1,11 +1,20 @@
 // Three nodes with a lab, as `cordwood demo --stay` starts them, and something to look at. For measurements there are three more without one.
 import { spawn, execFile } from 'node:child_process';
+import { once } from 'node:events';
 import { mkdirSync, mkdtempSync, readFileSync, rmSync, writeFileSync } from 'node:fs';
+import { createServer } from 'node:net';
 import { tmpdir } from 'node:os';
 import { promisify } from 'node:util';
 
 const run = promisify(execFile);
 export const binary = `${process.env.ROOT}/bin/cordwood`;
+
+/** Returns a function that runs a command line as a user would paste it, with input on its standard input. */
+const shellWith = (env) => async (line, input = '') => {
+	const running = run('bash', ['-c', line], { env: { ...env, PATH: `${process.env.ROOT}/bin:${env.PATH}` }, maxBuffer: 1 << 28 });
+	running.child.stdin.on('error', () => {}).end(input); // a command need not read it
+	return (await running).stdout;
+};
 
 /** Starts the nodes. Returns where the lab is, how to run commands against them, and how to end them. */
 export async function start() {
@@ -26,6 +35,7 @@ export async function start() {
 	return {
 		lab: of(/break it in your browser: (\S+)\/lab\.html/),
 		command: async (...args) => (await run(binary, args, { env, maxBuffer: 1 << 28 })).stdout,
+		shell: shellWith(env),
 		background: (...args) => children.push(spawn(binary, args, { env, stdio: 'ignore' })),
 		async stop() {
 			for (const c of children) c.kill();
@@ -70,6 +80,48 @@ export async function plain() {
 			rmSync(dir, { recursive: true });
 		},
 	};
+}
+
+async function freePorts(n) {
+	const servers = Array.from({ length: n }, () => createServer().listen(0, '127.0.0.1'));
+	await Promise.all(servers.map((s) => once(s, 'listening')));
+	const ports = servers.map((s) => s.address().port);
+	await Promise.all(servers.map((s) => once(s.close(), 'close')));
+	return ports;
+}
+
+/** Starts one node that requires authentication and enforces ACLs. Commands run as its super user root, whose password is secret. */
+export async function secured() {
+	const dir = mkdtempSync(`${tmpdir()}/cordwood-console-`);
+	const [internal, external, raft, gossip, http] = (await freePorts(5)).map((port) => `127.0.0.1:${port}`);
+	const at = (address) => ({ bind: address, advertise: address });
+	const config = {
+		node: { id: 1, data_dir: 'data' },
+		cluster: { secret_file: 'secret' },
+		listeners: { internal: at(internal), external: { ...at(external), login: { mechanisms: ['SCRAM-SHA-512'] } } },
+		raft: { ...at(raft), voters: 1 },
+		gossip: at(gossip),
+		http: { bind: http },
+		storage: { disk_stop: '64MiB' },
+		access: { mode: 'enforce', first_user_file: 'root' },
+	};
+	const files = { 'node.yaml': JSON.stringify(config), secret: 'shared by the nodes', root: 'root:secret' };
+	for (const [name, text] of Object.entries(files)) writeFileSync(`${dir}/${name}`, text, { mode: 0o600 });
+	const node = spawn(binary, ['serve', '--config', 'node.yaml'], { cwd: dir, stdio: ['ignore', 'ignore', 'pipe'] });
+	const ended = once(node, 'exit');
+	let log = '';
+	node.stderr.on('data', (text) => (log += text));
+	const stop = async () => {
+		node.kill('SIGTERM');
+		await ended;
+		rmSync(dir, { recursive: true });
+	};
+	await until('the node is ready', () => fetch(`http://${http}/readyz`).then((r) => r.ok, () => false)).catch(async (e) => {
+		await stop();
+		throw new Error(`${e.message}:\n${log}`);
+	});
+	const env = { ...process.env, CORDWOOD_BROKERS: external, CORDWOOD_USER: 'root', CORDWOOD_PASSWORD: 'secret' };
+	return { url: `http://root:secret@${http}`, shell: shellWith(env), stop };
 }
 
 /** Waits until fn returns something true, and returns that. */

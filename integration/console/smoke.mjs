@@ -10,12 +10,15 @@ export const views = {
 	'topics.html': '.rowlink',
 	'topic.html?name=orders': '.lane-node',
 	'topic.html?name=orders#messages': '#panel button[aria-expanded]',
+	'topic.html?name=quiet&in=all#messages': '#panel button[aria-expanded]',
 	'topic.html?name=orders#partitions': '#panel .pips',
 	'topic.html?name=orders#groups': '#panel .rowlink',
 	'topic.html?name=orders#configuration': '#panel tbody tr',
 	'topic.html?name=orders#history': '#panel .events li',
 	'topic.html?name=orders#write': '#panel form',
-	'groups.html': '.lagbars li',
+	'groups.html': '#offsets tbody tr',
+	'access.html': '#finding:not(:empty)',
+	'configs.html': '#configs tbody tr',
 	'nodes.html': '#disks canvas',
 	'node.html?id=2': '#addresses dl',
 	'replication.html': '.strip rect',
@@ -56,13 +59,28 @@ export function smokeTests(browser, lab) {
 				for (const view of Object.keys(views)) await visit(view, (page) => inspect(page, `${fileOf(view)}-1280`), url);
 			}),
 
-		/** The fragment selects a group, so #main would request a group of that name. */
+		/** In older links the fragment selects a group, so #main could request a group of that name. */
 		skipLink: () =>
 			visit('groups.html', async (page) => {
 				await page.focus('.skip');
 				await page.keyboard.press('Enter');
 				await page.waitForSelector('#main:focus');
 				assert.equal(await page.evaluate(() => location.hash), '');
+				await page.evaluate(() => (location.hash = 'main'));
+				await page.reload();
+				await page.waitForSelector(views['groups.html']);
+			}),
+
+		/** A narrow window has higher rows. An update that came before the table's next layout found them without items. */
+		resize: () =>
+			visit('replication.html', async (page) => {
+				await page.evaluate(async () => {
+					const { cluster, publish } = await import(new URL('js/source.js', location.href));
+					const update = () => [1, 2].forEach(() => publish({ data: cluster }));
+					new ResizeObserver(update).observe(document.documentElement);
+				});
+				await page.setViewport({ width: 400, height: 800 });
+				await page.evaluate(() => new Promise((done) => requestAnimationFrame(() => requestAnimationFrame(done))));
 			}),
 
 		/** Alerts link to a section of a page that is rendered only after it has loaded. */
@@ -99,7 +117,7 @@ export function smokeTests(browser, lab) {
 		groupLag: () =>
 			visit('groups.html', async (page) => {
 				const rendered = await page.waitForFunction(() => {
-					const lags = [...document.querySelectorAll('tr[aria-selected] td:nth-child(4), .lagbars .num')].map((x) => Number(x.textContent.replace(',', '')));
+					const lags = [...document.querySelectorAll('tr[aria-selected] td:nth-child(4), #offsets td:nth-child(5)')].map((x) => Number(x.textContent.replace(',', '')));
 					return lags.every(Number.isInteger) && lags;
 				});
 				const [total, ...partitions] = await rendered.jsonValue();

@@ -2,6 +2,7 @@
 import assert from 'node:assert/strict';
 import { plain, start, until } from './cluster.mjs';
 import { faults, inspect, launch, open } from './browser.mjs';
+import { dailyTests } from './daily.mjs';
 import { fileOf, smokeTests, views } from './smoke.mjs';
 
 const browser = await launch(); // before the nodes: without it nobody would end them
@@ -28,6 +29,7 @@ async function fill() {
 const smoke = smokeTests(browser, lab);
 const parts = {
 	...smoke,
+	...dailyTests(browser, cluster),
 
 	async pages() {
 		for (const [width, height, dark] of [

@@ -6,7 +6,9 @@ import (
 	"bytes"
 	"encoding/json"
 	"io"
+	"maps"
 	"net/http"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -16,6 +18,8 @@ import (
 	"cordwood/integration/internal/e2e"
 	"cordwood/transport/console"
 )
+
+type object = map[string]any
 
 // consoleClient sends console requests, as a user or anonymously.
 type consoleClient struct{ user, password string }
@@ -36,10 +40,19 @@ func (v consoleClient) request(t *testing.T, address, method, path string, body,
 	defer resp.Body.Close()
 	text, err := io.ReadAll(resp.Body)
 	require.NoError(t, err)
+	if resp.StatusCode != http.StatusOK {
+		t.Logf("%s %s: %s", method, path, text)
+	}
 	if out != nil && resp.StatusCode == http.StatusOK {
 		require.NoError(t, json.Unmarshal(text, out), "%s", text)
 	}
 	return resp.StatusCode
+}
+
+// must is request for one that has to succeed.
+func (v consoleClient) must(t *testing.T, address, method, path string, body, out any) {
+	t.Helper()
+	require.Equal(t, http.StatusOK, v.request(t, address, method, path, body, out), "%s %s", method, path)
 }
 
 // TestConsoleEnforcesTheUsersACLs: the console acts as the requesting principal, so that principal's ACLs apply. What was read
@@ -52,14 +65,17 @@ audit: { enabled: true }`
 	c := e2e.Start(t, 3, opt)
 	at := c.Nodes[0].HTTP
 	password := e2e.SecretFile(t, "secret")
-	for _, user := range []string{"alice", "bob", "eve"} {
+	for _, user := range []string{"alice", "bob", "carol", "eve"} {
 		c.CLI("user", "add", user, "--new-password-file", password).RequireExit(0)
 	}
+	c.CLI("user", "add", "root", "--super", "--new-password-file", password).RequireExit(0)
 	c.CLI("topic", "create", "orders", "payroll", "-p", "2", "-r", "3").RequireExit(0)
 	c.CLI("acl", "add", "--user", "alice", "--user", "bob", "--operation", "describe", "--cluster").RequireExit(0)
+	c.CLI("acl", "add", "--user", "carol", "--operation", "describe", "--cluster", "--topic", "orders", "--group", "billing").RequireExit(0)
 	c.CLI("acl", "add", "--user", "alice", "--operation", "read,write,describe", "--topic", "orders").RequireExit(0)
 	nobody, guess := consoleClient{}, consoleClient{"alice", "wrong"}
 	alice, bob, eve := consoleClient{"alice", "secret"}, consoleClient{"bob", "secret"}, consoleClient{"eve", "secret"}
+	carol, root := consoleClient{"carol", "secret"}, consoleClient{"root", "secret"}
 
 	require.Equal(t, http.StatusUnauthorized, nobody.request(t, at, "GET", "/", nil, nil))
 	require.Equal(t, http.StatusUnauthorized, guess.request(t, at, "GET", "/v1/cluster", nil, nil))
@@ -90,6 +106,14 @@ audit: { enabled: true }`
 	require.Len(t, read.Records, 1)
 	require.Equal(t, text, read.Records[0].Value.Text)
 
+	readOrders := func(user string) object {
+		return object{"acls": []object{
+			{"principal": "User:" + user, "host": "*", "operation": "read", "resourceType": "topic", "resourceName": "orders"},
+		}}
+	}
+	bobsQuota := object{"entity": object{"user": "bob"}, "set": object{"producer_byte_rate": 1 << 20}}
+	logLevel := object{"name": "log.level", "value": "debug"}
+	c.CommitOffset("billing", "orders", 1)
 	for _, refused := range []struct {
 		who          consoleClient
 		method, path string
@@ -104,11 +128,54 @@ audit: { enabled: true }`
 		{bob, "GET", "/v1/topics/orders/records", nil},
 		{bob, "POST", "/v1/topics/orders/records", record},
 		{alice, "GET", "/v1/audit", nil},
+		{bob, "POST", "/v1/topics/orders/search", object{}},
+		{carol, "POST", "/v1/topics/orders/search", object{"q": "absent"}},
+		{alice, "DELETE", "/v1/topics/orders/records", nil},
+		{alice, "POST", "/v1/groups/billing/reset", object{"partitions": []object{{"topic": "orders", "from": 1, "to": 0}}}},
+		{carol, "POST", "/v1/groups/billing/reset", object{"partitions": []object{{"topic": "orders", "from": 1, "to": 0}}}},
+		{carol, "DELETE", "/v1/groups/billing", nil},
+		{alice, "POST", "/v1/acls", readOrders("bob")},
+		{alice, "POST", "/v1/acls/delete", readOrders("alice")},
+		{alice, "POST", "/v1/users", object{"name": "dave", "password": "secret"}},
+		{alice, "PATCH", "/v1/users/alice", object{"super": true}},
+		{alice, "PATCH", "/v1/users/bob", object{"password": "other"}},
+		{alice, "DELETE", "/v1/users/bob", nil},
+		{alice, "GET", "/v1/quotas", nil},
+		{alice, "PATCH", "/v1/quotas", bobsQuota},
+		{alice, "GET", "/v1/nodes/1/configs", nil},
+		{alice, "PATCH", "/v1/configs", logLevel},
 	} {
 		status := refused.who.request(t, at, refused.method, refused.path, refused.body, nil)
 		require.Contains(t, []int{http.StatusForbidden, http.StatusNotFound}, status, "%s: %s %s", refused.who.user, refused.method, refused.path)
 	}
 	require.NotEmpty(t, c.Partitions("orders"), "it is still there")
+	require.Equal(t, e2e.Offsets{"orders/0": 1}, c.GroupOffsets("billing"))
+
+	// A search is audited even if it finds nothing, and each change as the Kafka request that makes it.
+	require.Empty(t, root.search(t, at, "orders", object{"q": "absent"}).Records)
+	root.must(t, at, "POST", "/v1/acls", readOrders("bob"), nil)
+	root.must(t, at, "POST", "/v1/acls/delete", readOrders("bob"), nil)
+	root.must(t, at, "POST", "/v1/users", object{"name": "dave", "password": "secret"}, nil)
+	root.must(t, at, "DELETE", "/v1/users/eve", nil, nil)
+	root.must(t, at, "PATCH", "/v1/quotas", bobsQuota, nil)
+	root.must(t, at, "PATCH", "/v1/configs", logLevel, nil)
+	root.must(t, at, "POST", "/v1/groups/billing/reset", object{"partitions": []object{{"topic": "orders", "from": 1, "to": 0}}}, nil)
+	root.must(t, at, "DELETE", "/v1/groups/billing", nil, nil)
+	root.must(t, at, "DELETE", "/v1/topics/orders/records", nil, nil)
+	e2e.AwaitEqual(t, []string{
+		"AlterClientQuotas", "AlterUserSCRAMCredentials", "CreateACLs", "DeleteACLs", "DeleteGroups", "DeleteRecords", "IncrementalAlterConfigs",
+		"OffsetCommit", "console",
+	}, func() []string {
+		var audit console.Audit
+		root.request(t, at, "GET", "/v1/audit", nil, &audit)
+		apis := map[string]bool{}
+		for i := range audit.Deeds {
+			if audit.Deeds[i].Principal == "User:root" {
+				apis[audit.Deeds[i].API] = true
+			}
+		}
+		return slices.Sorted(maps.Keys(apis))
+	})
 
 	e2e.Await(t, 30*time.Second, "the audit tells who read records", func() error {
 		audit := c.CLI("audit", "--since", "beginning", "--user", "alice", "--resource", "orders")

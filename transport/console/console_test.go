@@ -116,3 +116,15 @@ func TestRefusesChangesWithoutALoginAndFromOtherPages(t *testing.T) {
 	status, _ = post(open, func(r *http.Request) { r.Header.Set("Sec-Fetch-Site", "cross-site") })
 	require.Equal(t, 403, status)
 }
+
+func TestWithoutAuthenticationOnlyReadsAndSearchesAreAllowed(t *testing.T) {
+	s := newTest(t, nil)
+	for _, r := range routes {
+		want := http.StatusForbidden
+		if r.method == http.MethodGet || strings.HasSuffix(r.path, "/search") {
+			want = http.StatusServiceUnavailable // it went on to the cluster
+		}
+		resp, body := get1(t, s, pathParameter.ReplaceAllString(r.path, "1"), func(req *http.Request) { req.Method = r.method })
+		require.Equal(t, want, resp.StatusCode, "%s %s: %s", r.method, r.path, body)
+	}
+}

@@ -34,6 +34,9 @@ type GroupRow struct {
 	Members int      `json:"members"`
 	Lag     int64    `json:"lag"`     // records; -1 unknown
 	Seconds float64  `json:"seconds"` // age of the oldest unread record; -1 unknown
+	// Uncommitted counts the records of partitions without a committed offset. They are unread, unless the members start at the end.
+	Uncommitted int64  `json:"uncommitted"`
+	LagOmits    string `json:"lagOmits"` // what Lag leaves out; empty: nothing
 }
 
 func serveGroups(q *apiRequest) (any, error) {
@@ -101,13 +104,21 @@ func (a *session) blockedPartitions(ctx context.Context) (map[client.TopicPartit
 
 func groupRow(g *client.Group, blocked map[client.TopicPartition]bool, now time.Time) GroupRow {
 	r := GroupRow{Name: g.Name, Level: levelOK, Says: "keeping up", Topics: []string{}, Members: len(g.Members),
-		Lag: g.Lag, Seconds: g.LagSeconds}
+		Lag: g.Lag, Seconds: g.LagSeconds, Uncommitted: g.Uncommitted, LagOmits: g.LagOmits()}
+	// A member with a backlog may work on one of its partitions for a long time, so a commit in any backlog shows that it is alive.
+	lastCommit := map[string]int64{}
+	for _, p := range g.Partitions {
+		if p.Member != "" && p.LagSeconds > stalledAfter.Seconds() {
+			lastCommit[p.Member] = max(lastCommit[p.Member], p.Moved)
+		}
+	}
 	var stuck, waiting bool
 	for _, p := range g.Partitions {
 		if !slices.Contains(r.Topics, p.Topic) {
 			r.Topics = append(r.Topics, p.Topic)
 		}
-		stuck = stuck || p.Lag > 0 && p.LagSeconds > stalledAfter.Seconds() && p.Moved > 0 && now.Sub(time.UnixMilli(p.Moved)) > stalledAfter
+		moved := max(p.Moved, lastCommit[p.Member])
+		stuck = stuck || p.Lag > 0 && p.LagSeconds > stalledAfter.Seconds() && moved > 0 && now.Sub(time.UnixMilli(moved)) > stalledAfter
 		// Lag ends at the last stable offset, which only a read_uncommitted consumer can pass.
 		atStableOffset := p.Member != "" && p.Lag == 0 && p.Committed <= p.LogEnd
 		waiting = waiting || atStableOffset && blocked[client.TopicPartition{Topic: p.Topic, Partition: p.Partition}]
@@ -127,8 +138,12 @@ func groupRow(g *client.Group, blocked map[client.TopicPartition]bool, now time.
 		r.Level, r.Says = levelWarning, "lagging"
 	case g.Lag < 0 && slices.ContainsFunc(g.Partitions, func(p client.GroupPartition) bool { return p.Committed >= 0 }):
 		r.Level, r.Says = levelInfo, "lag unknown"
+	case g.Lag < 0 && r.LagOmits != "":
+		r.Level, r.Says = levelInfo, "no committed offsets"
 	case g.Lag < 0:
 		r.Says = "no committed offsets"
+	case r.LagOmits != "":
+		r.Level, r.Says = levelInfo, "lag partly unknown"
 	}
 	return r
 }
@@ -154,6 +169,9 @@ type GroupPartition struct {
 	Committed int64   `json:"committed"`
 	Lag       int64   `json:"lag"`
 	Seconds   float64 `json:"seconds"`
+
+	End         int64 `json:"end"`         // last stable offset; -1: unknown
+	Uncommitted int64 `json:"uncommitted"` // its records, if it has no committed offset
 }
 
 // Rebalance is a past or running rebalance.
@@ -181,7 +199,8 @@ func serveGroup(q *apiRequest) (any, error) {
 		}
 	}
 	for _, p := range g.Partitions {
-		out.Partitions = append(out.Partitions, GroupPartition{p.Topic, p.Partition, names[p.Member], p.Committed, p.Lag, p.LagSeconds})
+		out.Partitions = append(out.Partitions, GroupPartition{Topic: p.Topic, Partition: p.Partition, Member: names[p.Member],
+			Committed: p.Committed, Lag: p.Lag, Seconds: p.LagSeconds, End: p.LogEnd, Uncommitted: p.Uncommitted})
 	}
 	why, err := q.client.WhyGroup(q, name)
 	if err != nil {

@@ -1,9 +1,11 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
-	"slices"
+	"strings"
 
+	"cordwood/fsm/metadata"
 	"cordwood/transport/client"
 )
 
@@ -59,7 +61,7 @@ func serveStops(q *apiRequest) (any, error) {
 func (p *snapshot) stopVerdict(n *client.Node) Stop {
 	s := Stop{ID: n.ID, Name: nodeName(n.ID)}
 	if !n.Up() {
-		s.Level, s.Title, s.Text = levelCritical, "Already out of service", "Restart the node. It catches up automatically."
+		s.Level, s.Title, s.Text = levelCritical, "Already out of service", startNode
 		return s
 	}
 	l := p.stopImpact()[n.ID]
@@ -72,27 +74,44 @@ func (p *snapshot) stopVerdict(n *client.Node) Stop {
 		}
 		return s
 	}
-	blocked := l.Refuse
-	if len(blocked) == 0 {
-		blocked = l.Leads
-	}
-	i := slices.IndexFunc(blocked, func(d client.Dependent) bool { return d.Why != "" || len(l.Refuse) > 0 })
-	if i < 0 {
-		s.Level, s.Title = levelWarning, "Unknown. Some of its partitions are hidden from you"
+	partitions, quorum := blockedByStop(l)
+	switch {
+	case len(partitions) > 0:
+		s.Title = fmt.Sprintf("No. %s would reject writes", plural(len(partitions), "partition"))
+		s.Text = fmt.Sprintf("For %s: %s.", partitions[0].Partition, cmp.Or(partitions[0].Why, "too few in-sync replicas would remain"))
+		if quorum != "" {
+			s.Text += " The metadata quorum would be lost, too: " + quorum + "."
+		}
+	case quorum != "":
+		s.Title, s.Text = "No. The metadata quorum would be lost", "No leader could be elected: "+quorum+"."
+	default:
+		s.Title = "Unknown. Some of its partitions are hidden from you"
 		s.Text = fmt.Sprintf("It hosts %s of topics that you are not authorized to describe.", plural(l.Hidden, "replica"))
-		return s
 	}
-	first := blocked[i]
-	s.Level, s.Title = levelWarning, fmt.Sprintf("No. %s would reject writes", plural(len(blocked), "partition"))
-	why := first.Why
-	if why == "" {
-		why = "too few in-sync replicas would remain"
-	}
-	s.Text = fmt.Sprintf("For %s: %s.", first.Partition, why)
+	s.Level = levelWarning
 	if l.Waits() {
 		s.Text += " This clears once the other nodes are healthy."
 	}
 	return s
+}
+
+// blockedByStop returns each partition that would reject writes once, and why the metadata quorum would be lost, if it would.
+func blockedByStop(l *client.Leaving) (partitions []client.Dependent, quorum string) {
+	listed := map[string]bool{}
+	for _, d := range l.Refuse {
+		if strings.HasPrefix(d.Partition, metadata.MetadataTopic+"/") {
+			quorum = d.Why
+			continue
+		}
+		partitions = append(partitions, d)
+		listed[d.Partition] = true
+	}
+	for _, d := range l.Leads {
+		if d.Why != "" && !listed[d.Partition] { // without a reason, its leadership can move
+			partitions = append(partitions, d)
+		}
+	}
+	return partitions, quorum
 }
 
 // NodeDetail is the full description of a node.
@@ -116,18 +135,27 @@ type NodeDetail struct {
 
 const ledPartitionsMax = 50
 
-func serveNode(q *apiRequest) (any, error) {
+// nodeParam returns the node that the path names, and its cluster.
+func (q *apiRequest) nodeParam() (*client.Node, *snapshot, error) {
 	id, err := q.intParam("node", 0, 0, 1<<31-1)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	p, err := q.loadSnapshot(q)
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	n := p.view.Node(int32(id))
 	if n == nil {
-		return nil, &client.NoNodeError{Node: int32(id)}
+		return nil, nil, &client.NoNodeError{Node: int32(id)}
+	}
+	return n, p, nil
+}
+
+func serveNode(q *apiRequest) (any, error) {
+	n, p, err := q.nodeParam()
+	if err != nil {
+		return nil, err
 	}
 	now := q.opt.Meter.Now()
 	report := client.ReportOf(p.view, p.nodeStatus, n.ID)

@@ -34,6 +34,11 @@ type badRequest string
 
 func (e badRequest) Error() string { return string(e) }
 
+// conflict is an error with HTTP status 409: the request is valid, but not in the cluster's present state.
+type conflict string
+
+func (e conflict) Error() string { return string(e) }
+
 // param returns a path or query parameter.
 func (q *apiRequest) param(name string) string {
 	if v := q.httpRequest.PathValue(name); v != "" {
@@ -100,9 +105,12 @@ func writeProblem(w http.ResponseWriter, status int, problem, message string) {
 func writeError(w http.ResponseWriter, err error) {
 	var bad badRequest
 	var tooLarge *http.MaxBytesError
+	var invalid *client.OptionError
 	var refused *client.RefusedError
+	var state conflict
+	var kafka *kerr.Error
 	switch {
-	case errors.As(err, &bad), errors.As(err, &tooLarge):
+	case errors.As(err, &bad), errors.As(err, &tooLarge), errors.As(err, &invalid):
 		writeProblem(w, http.StatusBadRequest, "bad-request", err.Error())
 	case errors.Is(err, errTooManySessions):
 		writeProblem(w, http.StatusServiceUnavailable, "busy", err.Error())
@@ -111,7 +119,7 @@ func writeError(w http.ResponseWriter, err error) {
 		writeProblem(w, http.StatusForbidden, "no-rights", err.Error())
 	case errors.Is(err, kerr.UnknownTopicOrPartition), errors.Is(err, kerr.BrokerIDNotRegistered), errors.Is(err, kerr.GroupIDNotFound):
 		writeProblem(w, http.StatusNotFound, "unknown", err.Error())
-	case errors.As(err, &refused):
+	case errors.As(err, &refused), errors.As(err, &state), errors.As(err, &kafka) && !kafka.Retriable:
 		writeProblem(w, http.StatusConflict, "refused", err.Error())
 	case errors.Is(err, context.DeadlineExceeded):
 		writeProblem(w, http.StatusGatewayTimeout, "no-answer", "the request to the cluster timed out")

@@ -1,6 +1,10 @@
 package console
 
-import "net/http"
+import (
+	"net/http"
+
+	"cordwood/fsm/access"
+)
 
 // route is an API endpoint. The table below has all of /v1 except the event stream; openapi.json is generated from it.
 type route struct {
@@ -54,14 +58,34 @@ var routes = []route{
 		"after throttleMillis, until the cursor is null or the search is stalled. The result is partial unless complete is true",
 		nil, searchRequest{}, searchResponse{}, serveSearch},
 	{http.MethodPost, "/v1/topics/{topic}/records", "Produce a record and trace its replication", nil, NewRecord{}, Written{}, serveProduce},
+	{http.MethodDelete, "/v1/topics/{topic}/records", "Delete all records and keep the topic",
+		[]param{{"partition", "integer", "only of this one"}}, nil, Done{}, serveEmpty},
 	{get, "/v1/topics/{topic}/latency", "Commit latency under each commit rule",
 		[]param{{"window", "integer", "seconds that steady.recent covers: 10 to 300; 60 unless given"}}, nil, Latency{}, serveLatency},
 	{get, "/v1/topics/{topic}/past", "Partition changes and produce rate over time", []param{rangeParam("20 seconds")},
 		nil, TopicPast{}, serveTopicHistory},
 	{get, "/v1/groups", "All consumer groups, the most urgent first", nil, nil, Groups{}, serveGroups},
 	{get, "/v1/groups/{group}", "One group with its lag and rebalances", nil, nil, Group{}, serveGroup},
+	{http.MethodDelete, "/v1/groups/{group}", "Delete a group without members, and its offsets", nil, nil, Done{}, serveDeleteGroup},
+	{get, "/v1/groups/{group}/reset", "Preview a reset of the offsets of a group without members", []param{
+		{"to", "string", "beginning, end, time, offset or shift"},
+		{"value", "integer", "milliseconds since 1970, the offset, or the number to add"},
+		{"topic", "string", "only in this one"}, {"partition", "integer", "only in this one"}}, nil, resetPlan{}, serveResetPreview},
+	{http.MethodPost, "/v1/groups/{group}/reset", "Commit the offsets of a preview, unless the group has committed since",
+		nil, resetPlan{}, Done{}, serveReset},
 	{get, "/v1/nodes/stop", "Which nodes are safe to stop", nil, nil, Stops{}, serveStops},
 	{get, "/v1/nodes/{node}", "One node", nil, nil, NodeDetail{}, serveNode},
+	{get, "/v1/nodes/{node}/configs", "Effective broker configs of a node", nil, nil, brokerConfigList{}, serveBrokerConfigs},
+	{http.MethodPatch, "/v1/configs", "Alter a dynamic broker config", nil, brokerChange{}, Done{}, serveAlterBrokerConfig},
+	{get, "/v1/acls", "All ACLs", nil, nil, aclReport{}, serveACLs},
+	{http.MethodPost, "/v1/acls", "Create ACLs", nil, aclList{}, Done{}, serveCreateACLs},
+	{http.MethodPost, "/v1/acls/delete", "Delete exactly these ACLs", nil, aclList{}, Done{}, serveDeleteACLs},
+	{get, "/v1/users", "All users", nil, nil, userList{}, serveUsers},
+	{http.MethodPost, "/v1/users", "Create a user", nil, newUser{}, Done{}, serveCreateUser},
+	{http.MethodPatch, "/v1/users/{user}", "Set either the password or super user status", nil, userChange{}, Done{}, serveAlterUser},
+	{http.MethodDelete, "/v1/users/{user}", "Delete a user. Its ACLs remain", nil, nil, Done{}, serveDeleteUser},
+	{get, "/v1/quotas", "All quotas", nil, nil, quotaList{}, serveQuotas},
+	{http.MethodPatch, "/v1/quotas", "Set and remove quotas of one entity", nil, access.QuotaChange{}, Done{}, serveAlterQuotas},
 	{get, "/v1/replication", "Leader and ISR history of all partitions", nil, nil, Replication{}, serveReplication},
 	{get, "/v1/metadata", "Metadata quorum and connectivity between nodes", nil, nil, Metadata{}, serveMetadata},
 	{get, "/v1/mirrors", "All mirrors with their lag, stopped partitions and problems", nil, nil, mirrorList{}, serveMirrors},

@@ -1,6 +1,15 @@
 package console
 
 import (
+	"cmp"
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
+
 	"cordwood/transport/client"
 )
 
@@ -10,6 +19,14 @@ type Change struct {
 	Value *string `json:"value"` // null: the default
 	// DryRun only validates the change.
 	DryRun bool `json:"dryRun"`
+}
+
+// lists returns the change as the configs to set and those to reset.
+func (c *Change) lists() (set []client.Setting, reset []string) {
+	if c.Value == nil {
+		return nil, []string{c.Name}
+	}
+	return []client.Setting{{Name: c.Name, Value: *c.Value}}, nil
 }
 
 // Done is the response to a successful change or dry run.
@@ -22,13 +39,7 @@ func serveAlterConfig(q *apiRequest) (any, error) {
 	if err := q.decodeBody(&c); err != nil {
 		return nil, err
 	}
-	var set []client.Setting
-	var reset []string
-	if c.Value == nil {
-		reset = []string{c.Name}
-	} else {
-		set = []client.Setting{{Name: c.Name, Value: *c.Value}}
-	}
+	set, reset := c.lists()
 	return done(q.client.AlterTopics(q, []string{q.param("topic")}, set, reset, client.ChangeOptions{DryRun: c.DryRun}))
 }
 
@@ -61,6 +72,50 @@ func serveCreate(q *apiRequest) (any, error) {
 
 func serveDelete(q *apiRequest) (any, error) {
 	return done(q.client.DeleteTopics(q, []string{q.param("topic")}))
+}
+
+// serveEmpty deletes the records below the high watermarks. Partitions succeed or fail independently.
+func serveEmpty(q *apiRequest) (any, error) {
+	topic := q.param("topic")
+	var only *int32
+	if q.httpRequest.URL.Query().Has("partition") {
+		n, err := q.intParam("partition", -1, 0, math.MaxInt32) // an empty value must not select all partitions
+		if err != nil {
+			return nil, err
+		}
+		only = new(int32(n))
+	}
+	leaders, err := q.client.Leaders(q, topic)
+	if err != nil {
+		return nil, err
+	}
+	partitions, err := choosePartitions(leaders, topic, only)
+	if err != nil {
+		return nil, err
+	}
+	// Explicit offsets make a retry harmless: it cannot delete what was produced after this moment.
+	ends, err := q.client.AllOffsets(q, topic, partitions, client.End)
+	if err != nil {
+		return nil, fmt.Errorf("nothing was deleted: %w", err)
+	}
+	offsets := kadm.Offsets{}
+	for p, end := range ends {
+		offsets.Add(kadm.Offset{Topic: topic, Partition: p, At: end})
+	}
+	results, cause := kadm.NewClient(q.client.Client).DeleteRecords(q, offsets)
+	failed := slices.DeleteFunc(partitions, func(p int32) bool {
+		result, found := results.Lookup(topic, p)
+		cause = cmp.Or(cause, result.Err)
+		return found && result.Err == nil
+	})
+	if errors.Is(cause, kerr.PolicyViolation) {
+		return nil, conflict("records cannot be deleted from internal topics, read-only mirrors, or topics whose cleanup.policy lacks delete")
+	}
+	if len(failed) > 0 {
+		return nil, fmt.Errorf("%d of %s emptied; failed: %s: %w", len(ends)-len(failed), plural(len(ends), "partition"),
+			client.IDList(failed), cmp.Or(cause, errors.New("no result")))
+	}
+	return Done{true}, nil
 }
 
 func done(results []client.TopicResult, err error) (any, error) {

@@ -133,9 +133,11 @@ type Partition struct {
 type Setting struct {
 	Name     string `json:"name"`
 	Value    string `json:"value"`
-	Default  string `json:"default"`
+	Default  string `json:"default"` // what applies if the topic does not override it
 	Doc      string `json:"doc"`
 	NoEffect string `json:"noEffect,omitempty"` // why the value changes nothing
+
+	Overridden bool `json:"overridden"` // the topic has its own value
 }
 
 func serveTopic(q *apiRequest) (any, error) {
@@ -148,22 +150,15 @@ func serveTopic(q *apiRequest) (any, error) {
 	}
 	t := &topics[0]
 	out := &Topic{TopicRow: rowOf(t), Rate: q.opt.Meter.Now().Rates[t.Name], ReadOnly: t.ReadOnly,
-		Promise: []string{}, Partitions: []Partition{}, Settings: []Setting{}}
+		Promise: []string{}, Partitions: []Partition{}}
 	if t.Promise != nil {
 		out.Promise = t.Promise.Lines()
 	}
 	for i := range t.Partitions {
 		out.Partitions = append(out.Partitions, partitionOf(&t.Partitions[i]))
 	}
-	for i := range metadata.Settings() {
-		s := &metadata.Settings()[i]
-		value, found := t.Configs[s.Name]
-		if !found {
-			continue
-		}
-		out.Settings = append(out.Settings, Setting{
-			Name: s.Name, Value: value, Default: s.Default, Doc: s.Documentation(), NoEffect: t.NoEffect[s.Name],
-		})
+	if out.Settings, err = q.topicSettings(t); err != nil {
+		return nil, err
 	}
 	_, _ = fmt.Sscan(t.Configs[metadata.SettingMinISR], &out.MinISR)
 	return out, nil

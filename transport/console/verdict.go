@@ -1,6 +1,7 @@
 package console
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"strconv"
@@ -298,6 +299,8 @@ var advices = map[string]advice{
 	client.ReplicaDamaged:     {levelRisk, countTitle("replica", "damaged"), "They are repaired automatically from other replicas.", nil},
 	client.DescriptorsLow: {levelWarning, countTitle("node", "low on file descriptors"),
 		"At the limit, new connections are refused.", nil},
+	client.LimitReached: {levelCritical, countTitle("limit", "reached"), "A node rejects or delays writes.", nil},
+	client.LimitNear:    {levelWarning, countTitle("limit", "almost reached"), "At the limit, a node rejects or delays writes.", nil},
 	client.ClocksDiffer: {levelWarning, countTitle("node", "with clock skew"),
 		"Records may get wrong timestamps. A node whose clock is far from the majority's gives up leadership.", nil},
 	client.ClockUnchecked: {levelWarning, countTitle("node", "with an unchecked clock"),
@@ -326,7 +329,7 @@ func (p *snapshot) reason(h *client.Reason, now *Now) Reason {
 		return p.nodeDownReason(now)
 	}
 	a := advices[h.Kind]
-	r := Reason{ID: h.Kind, Level: a.level, Title: h.Kind, Text: []string{a.text}, Steps: a.steps, Runbook: client.Runbook(h.Kind),
+	r := Reason{ID: h.Kind, Level: cmp.Or(a.level, levelWarning), Title: h.Kind, Text: []string{a.text}, Steps: a.steps, Runbook: client.Runbook(h.Kind),
 		Details: h.Details[:min(len(h.Details), detailsShown)]}
 	count := h.Count
 	if h.Kind == client.UnderReplicated { // those with one in-sync replica have a reason of their own
@@ -369,9 +372,9 @@ func (p *snapshot) nodeDownReason(now *Now) Reason {
 			r.Text = []string{"Not responding. No new leaders can be elected without a controller."}
 		}
 		r.Steps = []Step{
-			{Text: "Restart the node. It catches up automatically.", Command: "systemctl start cordwood"},
-			{Text: "If the host is permanently lost, remove the node and add a replacement.",
-				Command: fmt.Sprintf("cordwood node remove %d", dead[0])},
+			{Text: startNode},
+			{Text: "If its disk or host is lost, start a replacement with the same node.id and an empty data directory."},
+			p.decommissionStep(dead[0]),
 		}
 	default:
 		out := append(fenced, draining...)
@@ -381,6 +384,38 @@ func (p *snapshot) nodeDownReason(now *Now) Reason {
 			out[0])}}
 	}
 	return r
+}
+
+// startNode names no command, because a node does not know what supervises the others.
+const startNode = "Start the node's service, container or pod. It catches up automatically."
+
+// decommissionStep shows the command only in a state in which the controller would accept it.
+func (p *snapshot) decommissionStep(dead int32) Step {
+	live, needed := 0, 0
+	for i := range p.view.Nodes {
+		if p.view.Nodes[i].Up() {
+			live++
+		}
+		if p.view.Nodes[i].Voter {
+			needed++
+		}
+	}
+	for i := range p.view.Topics {
+		for j := range p.view.Topics[i].Partitions {
+			needed = max(needed, len(p.view.Topics[i].Partitions[j].Present()))
+		}
+	}
+	const goal = "To go on without it, "
+	switch {
+	case p.view.Controller < 0:
+		return Step{Text: goal + "first start enough nodes to elect a controller, then decommission it."}
+	case live < needed:
+		return Step{Text: goal + fmt.Sprintf("first add a node, since the replicas and voters need %d. Then decommission it.", needed)}
+	case p.counts.offline > 0:
+		return Step{Text: goal + "first bring the offline partitions back or give up their records, then decommission it."}
+	}
+	return Step{Text: goal + "decommission it. That moves its replicas to the other nodes.",
+		Command: fmt.Sprintf("cordwood node decommission %d", dead)}
 }
 
 func (p *snapshot) hasReason(kind string) bool {

@@ -149,3 +149,21 @@ func TestVerdictShowsWarningsThatCanClear(t *testing.T) {
 		require.Equal(t, headline, p.verdict(&Now{}).Headline)
 	}
 }
+
+func TestStopVerdictCountsOnlyBlockedPartitions(t *testing.T) {
+	p := three(t, nil, []int32{1, 2, 3}, []int32{1, 2, 3}, []int32{1})
+	require.Equal(t, "No. 1 partition would reject writes", p.stopVerdict(&p.view.Nodes[0]).Title)
+
+	p = three(t, []int32{3}, []int32{1, 2})
+	require.Equal(t, "No. 1 partition would reject writes", p.stopVerdict(&p.view.Nodes[1]).Title, "the metadata log is not a partition")
+
+	p = three(t, []int32{3})
+	require.Equal(t, "No. The metadata quorum would be lost", p.stopVerdict(&p.view.Nodes[1]).Title)
+}
+
+func TestEveryReasonHasALevelThatPagesCanDraw(t *testing.T) {
+	for _, kind := range []string{client.LimitNear, client.LimitReached, "one of a later version"} {
+		r := three(t, nil).reason(&client.Reason{Kind: kind, Count: 1}, &Now{})
+		require.Greater(t, severity(r.Level), severity(levelOK), kind)
+	}
+}

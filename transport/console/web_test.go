@@ -12,7 +12,7 @@ import (
 
 var (
 	imported = regexp.MustCompile(`import \{([^}]+)\} from '([^']+)'`)
-	exported = regexp.MustCompile(`(?m)^export (?:async )?(?:const|let|function|class) ([\w$]+)`)
+	exported = regexp.MustCompile(`(?m)^export (?:async )?(?:const|let|function\*?|class) ([\w$]+)`)
 	named    = regexp.MustCompile(`(?:href|src)="([\w./-]+)"`)
 )
 

@@ -85,6 +85,8 @@ func (s *Scan) Step(ctx context.Context, cursor *Cursor) (*Result, error) {
 			s.deadline = s.deadline.Add(time.Since(began)) // a hung leader must not take the time of the others
 		case err != nil:
 			return nil, err
+		case r.Next < r.End && s.result.Throttle > 0: // a leader admits a fetch that has waited, if it is for the same partition
+			cursor.Ranges = slices.Insert(cursor.Ranges, 0, r)
 		case r.Next < r.End:
 			cursor.Ranges = append(cursor.Ranges, r)
 		}
@@ -98,7 +100,9 @@ func (s *Scan) Step(ctx context.Context, cursor *Cursor) (*Result, error) {
 	return &s.result, nil
 }
 
-func (s *Scan) full() bool { return len(s.result.Matches) >= s.Limit || s.resultBytes >= resultBytesMax }
+func (s *Scan) full() bool {
+	return len(s.result.Matches) >= s.Limit || s.resultBytes >= resultBytesMax
+}
 
 // turn fetches once, and examines records until the step has matchesMax matches.
 func (s *Scan) turn(ctx context.Context, r *Range, fetchBytes int32, matchesMax int) error {
@@ -115,7 +119,7 @@ func (s *Scan) turn(ctx context.Context, r *Range, fetchBytes int32, matchesMax 
 	from := r.Next
 	transactions := newAbortedSet(fetched.Aborted)
 	rest := fetched.Batches
-	for r.Next < r.End && len(s.result.Matches) < matchesMax && !s.full(); {
+	for r.Next < r.End && len(s.result.Matches) < matchesMax && !s.full() {
 		h, err := record.ParseHeader(rest)
 		if errors.Is(err, record.ErrShortBatch) || err == nil && int64(len(rest)) < h.Size() {
 			break

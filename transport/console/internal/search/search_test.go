@@ -139,9 +139,11 @@ func TestDeletedAndDamagedRecordsAreReported(t *testing.T) {
 
 func TestThrottledStepEndsAndKeepsItsPlace(t *testing.T) {
 	_, cursor := newTopic(2, 200, numbered)
-	throttled := func(context.Context, int32, int64, int32) (*Fetched, error) { return &Fetched{Throttle: time.Minute}, nil }
+	throttled := func(context.Context, int32, int64, int32) (*Fetched, error) {
+		return &Fetched{Throttle: time.Minute}, nil
+	}
 	require.Equal(t, &Result{Throttle: time.Minute}, step(t, throttled, cursor, "", 10))
-	require.EqualValues(t, 200, cursor.Left())
+	require.Equal(t, []Range{{Partition: 0, End: 100}, {Partition: 1, End: 100}}, cursor.Ranges)
 }
 
 func TestResultIsBoundedInBytes(t *testing.T) {

@@ -2,11 +2,17 @@
 import { $, h, setText, cmd } from './dom.js';
 import { request, cluster } from './source.js';
 
-/** Opens a dialog. apply() makes the change and may throw an ApiError, which the dialog shows. */
-function confirm(title, { content, command, yes, no = 'Cancel', danger = false, apply }) {
+/** Opens a dialog. command() and apply() may throw if the input is invalid. apply() makes the change, and the dialog shows its error. */
+export function confirm(title, { content, command, yes, no = 'Cancel', danger = false, apply }) {
 	const line = h('div'),
 		errorBox = h('p', { class: 'bad', role: 'alert' });
-	const updateCommand = () => line.replaceChildren(cmd(command()));
+	const updateCommand = () => {
+		try {
+			line.replaceChildren(cmd(command()));
+		} catch (invalid) {
+			line.replaceChildren(h('p', { class: 'quiet' }, invalid.message));
+		}
+	};
 	const main = h('button', { class: `btn ${danger ? 'danger' : 'main'}`, type: 'submit' }, yes);
 	const box = h(
 		'dialog',
@@ -45,64 +51,30 @@ function confirm(title, { content, command, yes, no = 'Cancel', danger = false, 
 /** Quotes a shell argument if necessary. */
 export const quote = (x) => (/^[\w./:{}=,@%+-]+$/.test(x) ? x : `'${x.replaceAll("'", `'\\''`)}'`);
 
-const input = (props) => h('input', { class: 'field', autocomplete: 'off', spellcheck: 'false', ...props });
+export const input = (props) => h('input', { class: 'field', autocomplete: 'off', spellcheck: 'false', ...props });
 
-export function createTopic(done) {
-	const name = input({ id: 'new-name', required: true }),
-		partitions = input({ id: 'new-partitions', type: 'number', min: 1, value: 3 }),
-		rule = h('select', { class: 'field', id: 'new-rule' }, h('option', {}, 'isr'), h('option', {}, 'quorum'));
-	confirm('New topic', {
-		content: h(
-			'div',
-			{ class: 'form' },
-			h('label', { for: 'new-name' }, 'Name'),
-			name,
-			h('label', { for: 'new-partitions' }, 'Partitions'),
-			partitions,
-			h('label', { for: 'new-rule' }, 'Commit rule'),
-			rule,
-		),
-		command: () => `cordwood topic create ${quote(name.value || 'NAME')} --partitions ${partitions.value || 1} --commit ${rule.value}`,
-		yes: 'Create',
-		apply: async () => {
-			await request(
-				'topics',
-				{},
-				{ method: 'POST', body: { name: name.value, partitions: Number(partitions.value), settings: { 'commit.rule': rule.value } } },
-			);
-			done();
-		},
-	});
+/** @type {(id: string, label: string, field: HTMLElement) => HTMLElement[]} A row of a form. */
+export function labelled(id, label, field) {
+	field.id = id;
+	return [h('label', { for: id }, label), field];
 }
 
-export function changeSetting(topic, s, done) {
-	const value = input({ id: 'value', value: s.value });
-	confirm(`Change ${s.name} of ${topic}`, {
-		content: [h('p', { class: 'quiet' }, s.doc), h('label', { for: 'value', class: 'small quiet' }, `New value. The default is ${s.default || 'empty'}`), value],
-		command: () => `cordwood topic alter ${quote(topic)} -c ${quote(`${s.name}=${value.value}`)}`,
-		yes: 'Save',
-		apply: async () => {
-			await request(`topics/${encodeURIComponent(topic)}/settings`, {}, { method: 'PATCH', body: { name: s.name, value: value.value } });
-			done();
+/** @type {(options: string[][], props?: object) => HTMLSelectElement} options are [value, text]. */
+export const select = (options, props) => h('select', { class: 'field', ...props }, options.map(([value, text]) => h('option', { value }, text)));
+
+/**
+ * Guards a change that destroys data: check() throws unless the user has typed name.
+ * @type {(name: string) => {el: HTMLElement, check: () => void}}
+ */
+export function typedConfirmation(name) {
+	const field = input({ id: 'sure' });
+	return {
+		el: h('div', { class: 'stack', style: 'gap:var(--s1)' }, h('label', { for: 'sure', class: 'small quiet' }, `Type ${name} to confirm`), field),
+		check() {
+			if (field.value !== name) throw new Error(`Type ${name} to confirm.`);
 		},
-	});
+	};
 }
 
-export function deleteTopic(topic) {
-	const name = input({ id: 'sure', placeholder: topic });
-	confirm(`Delete ${topic} and all its records?`, {
-		content: [
-			h('p', { class: 'quiet' }, 'This cannot be undone. Consumers of the topic will fail.'),
-			h('label', { for: 'sure', class: 'small quiet' }, 'Type the topic name to confirm'),
-			name,
-		],
-		command: () => `cordwood topic delete ${quote(topic)}`,
-		yes: 'Delete',
-		danger: true,
-		apply: async () => {
-			if (name.value !== topic) throw new Error(`Type ${topic} to delete it.`);
-			await request(`topics/${encodeURIComponent(topic)}`, {}, { method: 'DELETE' });
-			location.href = 'topics.html';
-		},
-	});
-}
+/** @type {(method: string, path: string, body?: object) => Promise<object>} */
+export const send = (method, path, body) => request(path, {}, { method, body });

@@ -47,6 +47,9 @@ export function span(seconds) {
 /** Formats v, or returns a dash if it is unknown. */
 export const orDash = (v, write) => (v < 0 || v === undefined ? '–' : write(v));
 
+/** A group's lag: 1,642, or 1,642+ if it leaves out some partitions. */
+export const lagOf = (group) => orDash(group.lag, (n) => short(n) + (group.lagOmits ? '+' : ''));
+
 /** 12:04:33 */
 export const clock = (t) => new Date(t).toLocaleTimeString('en-GB');
 

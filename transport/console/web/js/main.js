@@ -11,11 +11,13 @@ import { metadata } from './pages/metadata.js';
 import { compare } from './pages/compare.js';
 import { mirrors } from './pages/mirrors.js';
 import { audit } from './pages/audit.js';
+import { access } from './pages/access.js';
+import { configs } from './pages/configs.js';
 import { docs } from './pages/docs.js';
 import { lab } from './pages/lab.js';
 
 const { page } = document.body.dataset;
-const all = { overview, health, topics, topic, groups, nodes, node, replication, metadata, compare, mirrors, audit, docs, lab };
+const all = { overview, health, topics, topic, groups, nodes, node, access, configs, replication, metadata, compare, mirrors, audit, docs, lab };
 open();
 shell(page);
 all[page]();

@@ -6,6 +6,7 @@ import { request } from './source.js';
 
 /** @typedef {object} Record See Record in openapi.json. */
 
+const exactTime = (millis) => new Date(millis).toJSON() ?? `timestamp ${millis}`; // a producer can set any number
 const id = (r) => `${r.partition}:${r.offset}`;
 const brief = (t) => ({ null: 'null', binary: `${bytes(t.size)}: ${t.text.slice(0, 60)}` })[t.kind] ?? (t.text.slice(0, 300) || 'empty');
 const pretty = (t) => {
@@ -52,7 +53,7 @@ function details(topicInfo, r) {
 					r.headers.length
 						? h('p', { class: 'mono' }, r.headers.map(([k, v]) => [h('span', { class: 'quiet' }, `${k} `), v, h('br')]))
 						: h('p', { class: 'quiet' }, 'none'),
-					h('p', { class: 'quiet small', style: 'margin:var(--s4) 0' }, `${timestamp(r.time)}, partition ${r.partition}, offset ${int(r.offset)}, compressed with ${r.codec}`),
+					h('p', { class: 'quiet small', style: 'margin:var(--s4) 0' }, `${exactTime(r.time)}, partition ${r.partition}, offset ${int(r.offset)}, compression: ${r.codec}`),
 					cmd(`cordwood consume ${quote(topicInfo.name)} -p ${r.partition} -O ${r.offset} -n 1`),
 				),
 			),
@@ -82,7 +83,7 @@ export function recordTable(topicInfo, onOpen) {
 		return h(
 			'tr',
 			{},
-			h('td', { class: 'quiet', title: new Date(r.time).toString() }, timestamp(r.time)),
+			h('td', { class: 'quiet', title: exactTime(r.time) }, timestamp(r.time)),
 			h('td', { class: 'opt num quiet' }, r.partition),
 			h('td', { class: 'opt num' }, int(r.offset)),
 			h('td', { class: `mono cut opt ${r.key.kind === 'null' ? 'faint' : ''}` }, brief(r.key)),
@@ -100,7 +101,7 @@ export function recordTable(topicInfo, onOpen) {
 			},
 			(el, r) => r.empty || r.more || attr($('button', el), 'aria-expanded', String(id(r) === opened)),
 		);
-	const table = h('table', { class: 'tbl', style: 'table-layout:fixed', 'aria-label': 'Records' }, h('thead', {}, h('tr', {}, headers)), body);
+	const table = h('table', { class: 'tbl records', 'aria-label': 'Records' }, h('thead', {}, h('tr', {}, headers)), body);
 	return {
 		el: h('div', { class: 'scroll-x' }, table),
 		show(records, ifEmpty) {

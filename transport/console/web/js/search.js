@@ -39,12 +39,12 @@ const utf8 = new TextDecoder('utf-8', { fatal: true, ignoreBOM: true });
 /**
  * Converts a field to the form of `cordwood consume -o json`.
  * @param {string | null} base64
- * @returns {{text: string | null, encoding?: string}}
+ * @returns {{text: string | null, encoding: string}}
  */
 function field(base64) {
-	if (base64 === null) return { text: null };
+	if (base64 === null) return { text: null, encoding: 'utf8' };
 	try {
-		return { text: utf8.decode(Uint8Array.from(atob(base64), (c) => c.charCodeAt(0))) };
+		return { text: utf8.decode(Uint8Array.from(atob(base64), (c) => c.charCodeAt(0))), encoding: 'utf8' };
 	} catch {
 		return { text: `base64:${base64}`, encoding: 'base64' }; // not UTF-8
 	}
@@ -63,6 +63,9 @@ function jsonLine(topic, r) {
 		key: key.text,
 		value: value.text,
 		headers: headers.map((pair) => pair.map((x) => x.text)),
+		keyEncoding: key.encoding,
+		valueEncoding: value.encoding,
+		headerEncodings: headers.map((pair) => pair.map((x) => x.encoding)),
 	});
 }
 

@@ -9,6 +9,8 @@ const mainPages = [
 	['health', 'health.html', 'Health'],
 	['topics', 'topics.html', 'Topics'],
 	['groups', 'groups.html', 'Groups'],
+	['access', 'access.html', 'Access'],
+	['configs', 'configs.html', 'Broker configs'],
 	['nodes', 'nodes.html', 'Nodes'],
 ];
 const diagnosticPages = [
@@ -105,7 +107,7 @@ export function shell(page) {
 		),
 	);
 	$('.skip').addEventListener('click', (e) => {
-		e.preventDefault(); // the fragment selects a group, partition or tab, so it must not become #main
+		e.preventDefault(); // the fragment selects a partition or tab, so it must not become #main
 		$('#main').focus();
 	});
 	showFailoverNotice();
@@ -298,7 +300,7 @@ async function find() {
 	input.focus();
 	for (const [path, kind, href] of [
 		['topics', 'topic', (x) => `topic.html?name=${encodeURIComponent(x)}`],
-		['groups', 'group', (x) => `groups.html#${encodeURIComponent(x)}`],
+		['groups', 'group', (x) => `groups.html?name=${encodeURIComponent(x)}`],
 	])
 		request(path).then(
 			(response) => {

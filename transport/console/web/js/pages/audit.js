@@ -5,6 +5,7 @@ import { poll } from '../source.js';
 
 const kinds = { all: 'All', change: 'Changes', refused: 'Denied', read: 'Records read' };
 const times = { '1h': ['Last hour', 3600], '24h': ['Last 24 hours', 86_400], '30d': ['Last 30 days', 30 * 86_400] };
+const rowsMax = 500;
 const kindOf = (x) => (x.outcome === 'refused' || x.outcome === 'tolerated' ? 'refused' : x.action.startsWith('read records') ? 'read' : 'change');
 const principal = (x) => x.principal.replace(/^User:/, '') || 'anonymous';
 
@@ -38,7 +39,8 @@ export function audit() {
 		['time', 'who', 'from', 'action', 'type', 'name', 'outcome', 'times'],
 		...shown.map((x) => [x.time, x.principal, x.address, x.action, x.resource.type, x.resource.name, x.outcome, x.count || 1]),
 	]);
-	$('#tools').append(field, choose, since, h('span', { class: 'end' }), exportButton);
+	const omitted = h('span', { class: 'end' });
+	$('#tools').append(field, choose, since, omitted, exportButton);
 	const errorBox = h('div'),
 		missing = h('div');
 	$('#table').append(errorBox, missing, plainTable('Audit events', columns, body));
@@ -78,10 +80,11 @@ export function audit() {
 	};
 	function draw() {
 		const q = field.value.trim().toLowerCase();
-		shown = all.filter((x) => (kind === 'all' || kindOf(x) === kind) && text(x).includes(q)).slice(0, 500);
+		shown = all.filter((x) => (kind === 'all' || kindOf(x) === kind) && text(x).includes(q));
+		setText(omitted, shown.length > rowsMax ? `The newest ${int(rowsMax)} of ${int(shown.length)}. The export has all.` : '');
 		list(
 			body,
-			shown.length ? shown.flatMap((x) => (key(x) === opened ? [x, { ...x, more: true }] : [x])) : [{ none: true }],
+			shown.length ? shown.slice(0, rowsMax).flatMap((x) => (key(x) === opened ? [x, { ...x, more: true }] : [x])) : [{ none: true }],
 			(x) => (x.none ? 'none' : key(x) + (x.more ? '+' : '')),
 			(x) => (x.none ? h('tr', {}, h('td', { colspan: columns.length, class: 'quiet' }, 'No matching events in this time range.')) : x.more ? detail(x) : make(x)),
 			(el, x) => !x.more && !x.none && attr($('button', el), 'aria-expanded', String(key(x) === opened)),
@@ -98,7 +101,7 @@ export function audit() {
 				poller.stop();
 				$('#tools').hidden = true;
 				$('#table').replaceChildren(
-					placeholder('Audit logging is disabled', 'With audit.enabled each node records changes, reads and denied requests in the topic __audit.', cmd('cordwood audit')),
+					placeholder('Audit logging is disabled', 'With audit.enabled each node records changes, denied requests and the console’s reads of records in the topic __audit.', cmd('cordwood audit')),
 				);
 				return;
 			}

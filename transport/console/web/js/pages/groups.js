@@ -1,14 +1,59 @@
-import { $, h, list, statusIcon, setStatus, setText, attr, cmd, errorHandler, placeholder } from '../dom.js';
-import { short, int, span, and, count, timestamp, orDash } from '../format.js';
+import { $, h, list, statusIcon, setStatus, setText, attr, setQuery, cmd, errorHandler, placeholder } from '../dom.js';
+import { int, span, and, count, timestamp, orDash, lagOf } from '../format.js';
 import { spark } from '../chart.js';
 import { plainTable, row, csvButton, sortable } from '../table.js';
 import { quote } from '../change.js';
+import { resetOffsets, deleteGroup } from '../group_changes.js';
 import { poll } from '../source.js';
 
+/** Returns the group that the URL selects. Links of earlier releases have it in the fragment, where #main is the skip link's target. */
+function groupInUrl() {
+	const fragment = location.hash === '#main' ? '' : location.hash.slice(1);
+	return new URLSearchParams(location.search).get('name') || decodeURIComponent(fragment);
+}
+
+const partitionRowsMax = 200;
+
+/** The committed offsets of a group, by partition. */
+function offsetsTable() {
+	const columns = ['Partition|break', 'Member|quiet break opt', 'Committed|num', 'End|num quiet opt', 'Lag|num', 'Time lag|num opt'],
+		body = h('tbody'),
+		table = plainTable('Committed offsets', columns, body),
+		title = h('h2'),
+		note = h('p', { class: 'quiet' });
+	const name = (p) => `${p.topic}/${p.partition}`;
+	const unread = (p) => Math.max(p.lag, p.uncommitted);
+	let group = null;
+	const order = sortable(table, { Member: (p) => p.member, Committed: (p) => p.committed, Lag: unread, 'Time lag': (p) => p.seconds }, name, () => show(group));
+	const exportButton = csvButton('offsets.csv', () => [
+		['group', 'topic', 'partition', 'member', 'committed', 'end', 'lag', 'uncommitted'],
+		...group.partitions.map((p) => [group.name, p.topic, p.partition, p.member, p.committed, p.end, p.lag, p.uncommitted]),
+	]);
+	function show(g) {
+		group = g;
+		setText(title, `Committed offsets of ${g.name}`);
+		const omitted = g.partitions.length - partitionRowsMax;
+		setText(note, `${g.lagOmits && `The lag leaves out ${g.lagOmits}. `}${omitted > 0 ? `${count(omitted, 'more partition')} in the export.` : ''}`);
+		list(
+			body,
+			order(g.partitions).slice(0, partitionRowsMax),
+			name,
+			(p) => row(columns, [name(p)]),
+			({ children: td }, p) => {
+				setText(td[1], p.member || 'unassigned');
+				setText(td[2], p.committed < 0 ? 'none' : int(p.committed));
+				setText(td[3], orDash(p.end, int));
+				setText(td[4], p.uncommitted ? `up to ${int(p.uncommitted)}` : orDash(p.lag, int));
+				setText(td[5], orDash(p.seconds, (x) => (x < 1 ? '–' : span(x))));
+			},
+		);
+	}
+	return { el: h('div', { hidden: true }, h('div', { class: 'tools' }, title, h('span', { class: 'end' }, exportButton)), note, table), show };
+}
+
 export function groups() {
-	const name = () => decodeURIComponent(location.hash.slice(1));
 	const body = h('tbody');
-	const columns = ['Group', 'Topics|quiet opt', 'State', 'Lag|num', 'Lag trend|opt', 'Time lag|num opt'];
+	const columns = ['Group|break', 'Topics|quiet break opt', 'State', 'Lag|num', 'Lag trend|opt', 'Time lag|num opt'];
 	const table = plainTable('Groups', columns, body);
 	const lagHistory = new Map(); // lag by group, since this page was opened
 	const none = placeholder('No groups yet', 'A group is a set of consumers that share the partitions of their topics.', cmd('cordwood consume orders -g billing'));
@@ -17,7 +62,9 @@ export function groups() {
 	const [left, right] = [h('div'), h('div', { class: 'detail' })];
 	$('#list').append(errorBox, left);
 	$('#detail').append(detailErrorBox, right);
-	let chosen = name(),
+	const offsets = offsetsTable();
+	$('#offsets').append(offsets.el);
+	let chosen = groupInUrl(),
 		selected = null; // the latest details of the chosen group; its row shows the same figures
 
 	let last = { groups: [], more: 0, missing: [] };
@@ -30,8 +77,8 @@ export function groups() {
 	);
 	$('.page-head').append(
 		csvButton('groups.csv', () => [
-			['group', 'state', 'members', 'lag', 'secondsBehind', 'topics'],
-			...last.groups.map((g) => [g.name, g.says, g.members, g.lag, g.seconds, g.topics.join(' ')]),
+			['group', 'state', 'members', 'lag', 'secondsBehind', 'topics', 'uncommitted'],
+			...last.groups.map((g) => [g.name, g.says, g.members, g.lag, g.seconds, g.topics.join(' '), g.uncommitted]),
 		]),
 	);
 	const draw = ({ groups: found, more, missing }) => {
@@ -49,7 +96,7 @@ export function groups() {
 			(g) => g.name,
 			(g) => {
 				const line = spark(72, 20);
-				const link = h('a', { class: 'rowlink', href: `#${encodeURIComponent(g.name)}` }, g.name);
+				const link = h('a', { class: 'rowlink', href: `?name=${encodeURIComponent(g.name)}`, onclick: (e) => choose(e, g.name) }, g.name);
 				return Object.assign(row(columns, [[statusIcon(g.level), ' ', link], null, null, null, line.el]), { line });
 			},
 			(tr, g) => {
@@ -58,7 +105,7 @@ export function groups() {
 				setText(td[1], g.topics.length > 2 ? `${g.topics[0]} and ${g.topics.length - 1} more` : and(g.topics) || '–');
 				setText(td[2], g.says);
 				td[2].className = g.level === 'ok' ? 'quiet' : g.level;
-				setText(td[3], orDash(g.lag, short));
+				setText(td[3], lagOf(g));
 				const points = lagHistory.get(g.name);
 				tr.line.draw(points.length > 1 ? points : [points[0], points[0]]);
 				setText(td[5], orDash(g.seconds, (x) => (x < 1 ? '–' : span(x))));
@@ -84,8 +131,10 @@ export function groups() {
 		{ every: 2, failed: errorHandler(errorBox) },
 	);
 
-	const bars = h('ul', { class: 'lagbars' }),
-		why = h('p'),
+	const resetButton = h('button', { class: 'btn', type: 'button', onclick: () => resetOffsets(selected, detail.refresh) }, 'Reset offsets'),
+		deleteButton = h('button', { class: 'btn danger', type: 'button', onclick: () => deleteGroup(selected) }, 'Delete group'),
+		busy = h('p', { class: 'quiet small' }, 'To reset or delete the group, stop its members.');
+	const why = h('p'),
 		title = h('strong'),
 		diagnosis = h('div', { class: 'answer', style: 'min-height:0;gap:var(--s2)' }, title, why),
 		head = h('h2'),
@@ -95,13 +144,13 @@ export function groups() {
 	const sections = [
 		h('header', { style: 'margin:0' }, head, subtitle),
 		diagnosis,
-		h('div', {}, h('h3', { style: 'margin-bottom:var(--s3)' }, 'Lag by partition'), bars),
+		h('div', { class: 'tools' }, resetButton, deleteButton, busy),
 		h('div', {}, h('h3', { style: 'margin-bottom:var(--s2)' }, 'Rebalances'), rebalances),
 		commands,
 	];
 	const showDetailError = errorHandler(detailErrorBox);
 	const detailFailed = (e) => {
-		if (e) selected = null;
+		if (e) hideDetail();
 		showDetailError(e);
 	};
 	const detail = poll(
@@ -114,24 +163,13 @@ export function groups() {
 			diagnosis.className = `answer ${{ stuck: 'bad', rebalances: 'wait', unclear: 'none', moves: 'ok' }[g.verdict] || g.level}`;
 			setText(title, { stuck: 'Stalled', rebalances: 'Rebalancing', unclear: 'Unknown', moves: 'Making progress' }[g.verdict] || g.says);
 			// The diagnosis samples the lag again, so for a group in progress its figure would differ from the partitions below.
-			setText(why, g.verdict === 'moves' ? `Total lag: ${orDash(g.lag, short)}.` : g.why && `${g.why}.`);
+			setText(why, g.verdict === 'moves' ? `Total lag: ${lagOf(g)}.` : g.why && `${g.why}.`);
 			selected = g;
 			if (last.groups.length) draw(last);
-			const worst = g.partitions.slice().sort((a, b) => b.lag - a.lag);
-			const top = Math.max(...worst.map((p) => p.lag), 100);
-			list(
-				bars,
-				worst.slice(0, 50),
-				(p) => `${p.topic}/${p.partition}`,
-				(p) => h('li', {}, h('span', { class: 'cut', title: `${p.topic}/${p.partition}` }), h('span', { class: 'bar' }, h('i')), h('span', { class: 'num' })),
-				(el, p) => {
-					const [who, bar, n] = el.children;
-					setText(who, `${p.partition}  ${p.member || 'unassigned'}`);
-					attr(who, 'title', `${p.topic}/${p.partition}, ${p.member || 'unassigned'}`);
-					bar.firstChild.style.transform = `scaleX(${(Math.max(0, p.lag) / top).toFixed(4)})`;
-					setText(n, orDash(p.lag, short));
-				},
-			);
+			resetButton.disabled = deleteButton.disabled = g.members > 0;
+			busy.hidden = g.members === 0;
+			offsets.el.hidden = false;
+			offsets.show(g);
 			list(
 				rebalances,
 				g.rebalances.length ? g.rebalances.slice(0, 5) : [{ none: true }],
@@ -143,14 +181,23 @@ export function groups() {
 			);
 			if (commands.dataset.of !== g.name) {
 				commands.dataset.of = g.name;
-				commands.replaceChildren(cmd(`cordwood group why ${quote(g.name)}`), cmd(`cordwood group reset ${quote(g.name)} --to end --dry-run`));
+				commands.replaceChildren(cmd(`cordwood group why ${quote(g.name)}`));
 			}
 		},
 		{ every: 2, failed: detailFailed },
 	);
-	addEventListener('hashchange', () => {
-		chosen = name() || chosen;
+	function hideDetail() {
+		selected = null;
 		right.replaceChildren();
+		offsets.el.hidden = true;
+	}
+	function choose(click, name) {
+		if (click.ctrlKey || click.metaKey || click.shiftKey) return; // opens another tab or window
+		click.preventDefault();
+		chosen = name;
+		setQuery({ name });
+		hideDetail();
+		draw(last);
 		detail.refresh();
-	});
+	}
 }

@@ -6,7 +6,7 @@ import { poll } from '../source.js';
 import { download } from '../table.js';
 
 const ranges = { live: 'Live', all: 'All records', time: 'Time range', offset: 'Offset range' };
-const textFields = { q: 'Text in key, value or header', key: 'Key', value: 'Value', header: 'Header: name or name=text' };
+const textFields = { q: 'Text in key, value or header', key: 'Key', value: 'Value', header: 'Header or header=text' };
 const liveRows = 25,
 	pageSize = 100;
 

@@ -141,7 +141,7 @@ export function node() {
 		box.className = `answer ${stop.level}`;
 		setText(box.firstChild, stop.title);
 		setText(box.lastChild, stop.text);
-		const line = last?.down ? 'systemctl start cordwood' : stop.level === 'ok' ? `cordwood node drain ${id}` : '';
+		const line = stop.level === 'ok' ? `cordwood node drain ${id}` : '';
 		if (command.dataset.line !== line) {
 			command.dataset.line = line;
 			command.replaceChildren(...(line ? [cmd(line)] : []));
@@ -164,7 +164,6 @@ export function node() {
 	disks(name, $('#disk'));
 	const leads = h('ul', { class: 'checks' });
 	$('#leads').append(leads);
-	setText($('#leads h2'), 'Partition leaders');
 	const problems = h('ul', { class: 'stack', style: 'gap:var(--s2)' });
 	setText($('#clients h2'), 'Problems');
 	$('#clients').append(problems);
@@ -210,6 +209,8 @@ export function node() {
 				const [, topic] = p.match(/^(.*)\/\d+$/);
 				return h('li', {}, h('a', { href: `topic.html?name=${encodeURIComponent(topic)}` }, p));
 			};
+			const listed = n.leadsPartitions.length;
+			setText($('#leads h2'), listed < n.leads ? `Partition leaders: ${int(listed)} of ${int(n.leads)}` : 'Partition leaders');
 			list(leads, n.leadsPartitions.length ? n.leadsPartitions : ['None'], (p) => p, (p) => (p === 'None' ? h('li', { class: 'quiet' }, 'None.') : link(p)));
 			list(
 				problems,

@@ -1,5 +1,5 @@
 import { $, h, list, statusIcon, setStatus, setText, cmd, errorHandler } from '../dom.js';
-import { short, int, ms, bytes, span, timestamp, orDash } from '../format.js';
+import { short, int, ms, bytes, span, timestamp, orDash, lagOf } from '../format.js';
 import { plainTable, row } from '../table.js';
 import { poll, subscribe } from '../source.js';
 import { plots } from '../plots.js';
@@ -114,29 +114,32 @@ function laggingGroups() {
 		body = h('tbody'),
 		columns = ['Group', 'State|wrap', 'Lag|num'],
 		table = plainTable('Lagging groups', columns, body),
+		omitted = h('p', { class: 'quiet small' }),
 		quiet = h('p', { class: 'quiet' });
-	$('#groups').append(errorBox, box);
+	$('#groups').append(errorBox, box, omitted);
 	poll(
 		'groups',
 		{},
 		({ groups, more, missing }) => {
-			const slow = groups.filter((g) => g.level !== 'ok').slice(0, 8);
+			const slow = groups.filter((g) => g.level !== 'ok');
+			const rowsMax = 8;
+			setText(omitted, slow.length > rowsMax ? `And ${int(slow.length - rowsMax)} more.` : '');
 			setText(quiet, more || missing.length ? 'None, but the list is incomplete.' : groups.length ? 'None.' : 'There are no groups.');
 			const show = slow.length ? table : quiet;
 			if (box.firstChild !== show) box.replaceChildren(show);
 			list(
 				body,
-				slow,
+				slow.slice(0, rowsMax),
 				(g) => g.name,
 				(g) =>
 					row(columns, [
-						h('a', { class: 'rowlink', href: `groups.html#${encodeURIComponent(g.name)}` }, g.name),
+						h('a', { class: 'rowlink', href: `groups.html?name=${encodeURIComponent(g.name)}` }, g.name),
 						[statusIcon(g.level), ' ', h('span')],
 					]),
 				(el, g) => {
 					setStatus(el.children[1].firstChild, g.level);
 					setText(el.children[1].lastChild, g.says);
-					setText(el.children[2], orDash(g.lag, short));
+					setText(el.children[2], lagOf(g));
 				},
 			);
 		},

@@ -1,10 +1,14 @@
 import { $, h, setText, attr, setQuery, cmd, pips, statusIcon, setStatus, list, segmented, placeholder, errorView, errorHandler } from '../dom.js';
-import { bytes, int, short, timestamp, orDash, span } from '../format.js';
+import { bytes, int, short, timestamp, orDash, span, lagOf } from '../format.js';
 import { chart } from '../chart.js';
 import { latencyTable } from '../latency.js';
 import { safety } from '../safety.js';
 import { plainTable, row, csvButton, sortable } from '../table.js';
-import { changeSetting, deleteTopic, quote } from '../change.js';
+import { quote, send } from '../change.js';
+import { configTable, changeConfig } from '../config_table.js';
+import { tabbed } from '../tabs.js';
+import { emptyTopic, deleteTopic } from '../topic_changes.js';
+import { withUnit } from '../units.js';
 import { messagesTab } from './messages.js';
 import { writeTab } from './write.js';
 import { request, poll, requestWithRetry, subscribe } from '../source.js';
@@ -37,7 +41,7 @@ export async function topic() {
 		return;
 	}
 	topicInfo.path = path;
-	let unsubscribe = () => {};
+	let closeTab = () => {};
 	const meaning = () => {
 		const when = { quorum: 'once a majority of its replicas has it', isr: 'once every in-sync replica has it' }[topicInfo.rule] || 'once both commit rules are met';
 		setText($('#meaning'), `A record is acknowledged ${when}, ${topicInfo.durability === 'disk' ? 'on disk' : 'in memory'}.`);
@@ -63,40 +67,15 @@ export async function topic() {
 				revision = -1; // retry
 				return;
 			}
-			unsubscribe();
-			unsubscribe = () => {};
+			closeTab();
 			showError(e);
 		});
 	});
 
-	const links = Object.entries(tabs).map(([id, [text]]) =>
-		h('a', { role: 'tab', id: `tab-${id}`, href: `#${id}`, 'aria-controls': 'panel' }, text),
-	);
-	$('#tabs').append(...links);
-	$('#tabs').addEventListener('keydown', (e) => {
-		const step = { ArrowRight: 1, ArrowLeft: -1 }[e.key],
-			i = links.indexOf(document.activeElement);
-		if (!step || i < 0) return;
-		const next = links[(i + step + links.length) % links.length];
-		location.hash = next.hash;
-		next.focus();
-	});
-	function open() {
-		const id = location.hash.slice(1) in tabs ? location.hash.slice(1) : 'safety';
-		for (const a of links) {
-			const is = a.id === `tab-${id}`;
-			attr(a, 'aria-selected', String(is));
-			attr(a, 'tabindex', is ? '0' : '-1');
-			if (is) a.scrollIntoView({ block: 'nearest', inline: 'center' });
-		}
-		unsubscribe();
+	closeTab = tabbed(tabs, (render) => {
 		topicInfo.changed = null;
-		attr(panel, 'aria-labelledby', `tab-${id}`);
-		panel.replaceChildren();
-		unsubscribe = tabs[id][1](panel, topicInfo) || (() => {});
-	}
-	addEventListener('hashchange', open);
-	open();
+		return render(panel, topicInfo);
+	});
 }
 
 function safetyTab(panel, topicInfo) {
@@ -140,12 +119,34 @@ function latencySection(panel, topicInfo) {
 	return poll(`${topicInfo.path}/latency`, {}, table.update, { every: 3 }).stop;
 }
 
+function replicasByNode() {
+	const columns = ['Node', 'Replicas|num', 'Leaders|num', 'Partitions|wrap quiet opt', 'Out of sync|wrap'],
+		body = h('tbody');
+	const ids = (partitions) => partitions.slice(0, 20).map((p) => p.id).join(', ') + (partitions.length > 20 ? ` and ${int(partitions.length - 20)} more` : '');
+	const show = (partitions) =>
+		list(
+			body,
+			[...new Set(partitions.flatMap((p) => p.replicas))].sort((a, b) => a.slice(1) - b.slice(1)),
+			(name) => name,
+			(name) => row(columns, [h('a', { class: 'rowlink', href: `node.html?id=${name.slice(1)}` }, name)]),
+			({ children: td }, name) => {
+				const hosted = partitions.filter((p) => p.replicas.includes(name));
+				setText(td[1], int(hosted.length));
+				setText(td[2], int(hosted.filter((p) => p.leader === name).length));
+				setText(td[3], ids(hosted));
+				setText(td[4], ids(hosted.filter((p) => !p.leader || !p.inSync.includes(name))) || 'none');
+			},
+		);
+	const el = h('section', { style: 'margin-bottom:var(--s6)' }, h('h2', {}, 'Replicas by node'), plainTable('Replicas by node', columns, body));
+	return { el, show };
+}
+
 function partitionsTab(panel, topicInfo) {
 	const body = h('tbody');
 	const blockers = h('ul', { class: 'quiet', style: 'overflow-wrap:anywhere' });
 	const transactions = h('section', { hidden: true, style: 'margin-top:var(--s5)' }, h('h2', {}, 'Open transactions'), blockers);
 	let last = [];
-	const columns = ['Partition', 'Leader', 'ISR', 'Log start|num opt quiet', 'High watermark|num', 'Max replica lag|num opt', 'Leader epoch|num opt quiet'];
+	const columns = ['Partition', 'Leader', 'ISR', 'Replicas|opt', 'Log start|num opt quiet', 'High watermark|num', 'Max replica lag|num opt', 'Leader epoch|num opt quiet'];
 	const table = plainTable('Partitions', columns, body);
 	const order = sortable(
 		table,
@@ -153,10 +154,13 @@ function partitionsTab(panel, topicInfo) {
 		(p) => p.id,
 		() => draw(last),
 	);
+	const byNode = replicasByNode();
 	panel.append(
+		byNode.el,
 		h(
 			'div',
 			{ class: 'tools' },
+			h('h2', {}, 'Partitions'),
 			h(
 				'span',
 				{ class: 'end' },
@@ -186,10 +190,11 @@ function partitionsTab(panel, topicInfo) {
 					td[2].dataset.now = now.join() + p.changing;
 					td[2].replaceChildren(pips(now), `${p.inSync.length} of ${p.replicas.length}${p.changing ? `, ${p.changing}` : ''}`);
 				}
-				setText(td[3], p.start < 0 ? '–' : int(p.start));
-				setText(td[4], p.high < 0 ? '–' : int(p.high));
-				setText(td[5], p.furthest ? `${p.furthest}, ${short(p.behind)}` : '–');
-				setText(td[6], p.epoch);
+				setText(td[3], p.replicas.join(', '));
+				setText(td[4], p.start < 0 ? '–' : int(p.start));
+				setText(td[5], p.high < 0 ? '–' : int(p.high));
+				setText(td[6], p.furthest ? `${p.furthest}, ${short(p.behind)}` : '–');
+				setText(td[7], p.epoch);
 			},
 		);
 	return poll(
@@ -198,6 +203,7 @@ function partitionsTab(panel, topicInfo) {
 		({ partitions }) => {
 			last = partitions;
 			draw(partitions);
+			byNode.show(partitions);
 			const blocked = partitions.filter((p) => p.blocker);
 			transactions.hidden = !blocked.length;
 			list(
@@ -232,13 +238,13 @@ function groupsTab(panel, topicInfo) {
 			body,
 			order(consumers),
 			(g) => g.name,
-			(g) => row(columns, [h('a', { class: 'rowlink', href: `groups.html#${encodeURIComponent(g.name)}` }, g.name), [statusIcon(g.level), ' ', h('span')]]),
+			(g) => row(columns, [h('a', { class: 'rowlink', href: `groups.html?name=${encodeURIComponent(g.name)}` }, g.name), [statusIcon(g.level), ' ', h('span')]]),
 			(el, g) => {
 				const td = el.children;
 				setStatus(td[1].firstChild, g.level);
 				setText(td[1].lastChild, g.says);
 				setText(td[2], int(g.members));
-				setText(td[3], orDash(g.lag, short));
+				setText(td[3], lagOf(g));
 				setText(td[4], orDash(g.seconds, (x) => (x < 1 ? '–' : span(x))));
 			},
 		);
@@ -258,42 +264,27 @@ function groupsTab(panel, topicInfo) {
 }
 
 function configurationTab(panel, topicInfo) {
-	const columns = ['Setting|mono wrap', 'Value|break', 'Description|wrap quiet opt', '_Change|num'];
-	const body = h('tbody');
-	const table = plainTable('Configuration', columns, body);
-	const order = sortable(table, { Setting: (s) => s.name, Value: (s) => s.value }, (s) => s.name, () => draw(), (s) => Number(s.value === s.default));
-	const draw = () =>
-		body.replaceChildren(
-			...order(topicInfo.settings.toSorted((a, b) => (a.name < b.name ? -1 : 1)))
-				.map((s) =>
-					row(columns, [
-						[s.name, h('span', { class: 'sub text' }, s.doc)],
-						s.value === s.default ? h('span', { class: 'quiet' }, s.value || 'empty') : [h('b', {}, s.value), h('span', { class: 'faint small' }, `  default ${s.default || 'empty'}`)],
-						[s.doc, s.noEffect && h('b', {}, ` It has no effect: ${s.noEffect}.`)],
-						h(
-							'button',
-							{
-								class: 'btn text',
-								type: 'button',
-								'aria-label': `Change ${s.name}`,
-								onclick: () =>
-									changeSetting(topicInfo.name, s, async () => {
-										await topicInfo.refresh();
-										draw();
-										$(`[aria-label="Change ${s.name}"]`, body)?.focus();
-									}),
-							},
-							'Change',
-						),
-					]),
-				),
-		);
-	draw();
-	panel.append(
-		h('ul', { class: 'quiet', style: 'margin-bottom:var(--s5)' }, topicInfo.promise.map((x) => h('li', {}, x.replace(/\s{2,}/, ': ')))),
-		table,
-		h('p', { style: 'margin-top:var(--s5)' }, h('button', { class: 'btn danger', type: 'button', onclick: () => deleteTopic(topicInfo.name) }, 'Delete this topic')),
-	);
+	const edit = (s) =>
+		changeConfig(s, {
+			title: `Change ${s.name} of ${topicInfo.name}`,
+			confirmation: topicInfo.name,
+			fallback: () => s.overridden && { value: s.default },
+			command: (value) => `cordwood topic alter ${quote(topicInfo.name)} ${value === null ? `--delete-config ${s.name}` : `-c ${quote(`${s.name}=${value}`)}`}`,
+			async apply(value) {
+				await send('PATCH', `${topicInfo.path}/settings`, { name: s.name, value });
+				await topicInfo.refresh();
+			},
+		});
+	const table = configTable(edit),
+		promise = h('ul', { class: 'quiet', style: 'margin-bottom:var(--s5)' });
+	topicInfo.changed = () => {
+		promise.replaceChildren(...topicInfo.promise.map((x) => h('li', {}, x.replace(/\s{2,}/, ': '))));
+		table.show(topicInfo.settings.map((s) => ({ ...s, changed: s.value !== s.default && `default ${withUnit(s.name, s.default)}` })));
+	};
+	topicInfo.changed();
+	const danger = (text, open) => h('button', { class: 'btn danger', type: 'button', onclick: () => open(topicInfo) }, text);
+	table.tools.append(h('span', { class: 'end' }), danger('Empty this topic', emptyTopic), danger('Delete this topic', deleteTopic));
+	panel.append(promise, table.tools, table.el);
 }
 
 function historyTab(panel, topicInfo) {

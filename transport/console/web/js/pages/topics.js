@@ -3,7 +3,7 @@ import { bytes, int, orDash, short, and } from '../format.js';
 import { virtualTable, csvButton } from '../table.js';
 import { spark } from '../chart.js';
 import { request, poll, subscribe } from '../source.js';
-import { createTopic } from '../change.js';
+import { createTopic } from '../topic_changes.js';
 
 const order = { bad: 0, risk: 1, wait: 2, none: 3, ok: 4 };
 const needsAttention = (x) => order[x.level] < 3;
