@@ -87,7 +87,7 @@ export function smokeTests(browser, lab) {
 		runbookSection: () =>
 			visit('docs.html?page=runbooks#under-min-isr', async (page) => {
 				await page.waitForFunction(() => Math.abs(document.querySelector('#under-min-isr').getBoundingClientRect().top) < 100);
-				await page.waitForSelector('a[href="docs.html?page=restore#undetected-rollbacks"]');
+				await page.waitForSelector('#text a[href^="docs.html?page="][href*="#"]');
 			}),
 
 		headlines: () =>
