@@ -102,7 +102,8 @@ export function segmented(label, items, now, pick) {
 export function setQuery(choices) {
 	const url = new URL(location.href);
 	for (const [k, v] of Object.entries(choices)) v ? url.searchParams.set(k, v) : url.searchParams.delete(k);
-	if (url.href !== location.href) history.replaceState(null, '', url);
+	// Relative, because location.href lacks the credentials that the document's URL may have, and they must not change.
+	if (url.href !== location.href) history.replaceState(null, '', (url.search || url.pathname) + url.hash);
 }
 
 /** One dot per replica: filled if in sync, hollow if lagging, outlined in red if offline. */

@@ -27,7 +27,7 @@ const modes = {
 /** @type {Listing} */
 const acls = {
 	path: 'acls',
-	columns: ['Principal|break', 'Permission|wrap', 'Resource|break', 'Host|quiet break'],
+	columns: ['Principal|break', 'Permission|wrap', 'Resource|break', 'Host|quiet'],
 	cells: (a) => [a.principal, `${a.deny ? 'DENY' : 'allow'} ${a.operation}`, resourceOf(a), a.host],
 	actions: () => [['Delete', deleteAcl]],
 	create: ['New ACL', createAcls],
