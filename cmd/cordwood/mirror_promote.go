@@ -2,6 +2,7 @@ package main
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"io"
 	"strconv"
@@ -34,6 +35,9 @@ func newMirrorPromote(a *app) *cobra.Command {
 				return a.withLink(ctx, &source, args[0], func(l *mirror.Link) (view, error) {
 					defer a.reportProgress(ctx, opt.Meter)()
 					promotion, err := l.Promote(ctx, opt)
+					if opt.Hold > 0 && errors.Is(err, context.Canceled) {
+						a.note("interrupted: a hold stays in force until its deadline; run promote again before then")
+					}
 					if err != nil {
 						return nil, err
 					}

@@ -70,12 +70,20 @@ func newMirrorVerify(a *app) *cobra.Command {
 }
 
 func (f *mirrorVerifyFlags) verify(ctx context.Context, l *mirror.Link, names []string) (view, error) {
+	if f.all {
+		if err := l.AwaitTopics(ctx, &f.meter); err != nil {
+			return nil, err
+		}
+	}
 	topics, err := l.Verify(ctx, names, f.parallel, &f.meter)
 	if err != nil {
 		return nil, err
 	}
 	v := newMirrorVerifiedView(l.Name, topics)
 	if f.all {
+		if err := l.AwaitSettings(ctx, &f.meter); err != nil {
+			return nil, err
+		}
 		f.meter.Begin("comparing groups, configs and access", 0)
 		items, err := l.Inventory(ctx, topics, f.ignored)
 		if err != nil {

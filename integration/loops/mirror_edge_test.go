@@ -171,7 +171,7 @@ func TestMirrorDryRunsWarn(t *testing.T) {
 	m.source.CreateUnreplicated("t", 1, "unclean.leader.election.enable=true")
 	m.source.Send("t", 0, "a", "b", "c")
 	m.source.CommitOffset("early", "t", 1)
-	c := m.start("")
+	c := m.start("--acls none")
 	m.awaitCaughtUp("t")
 	m.target.AwaitOffsets("early", e2e.Offsets{"t/0": 1})
 	m.target.AwaitConfig("t", "unclean.leader.election.enable", "true")

@@ -79,6 +79,9 @@ func TestMirrorHoldLetsProducersMove(t *testing.T) {
 	leave()
 	e2e.Receive(t, e2e.LongWait, promote.Exited(), "the promotion")
 	require.Equal(t, 0, promote.ExitCode())
+	out, err := promote.Output()
+	require.NoError(t, err)
+	require.Contains(t, out, "a hold expired before the promotion") // the first one
 	require.NoError(t, moved.Flush(e2e.Context(t, e2e.LongWait)))
 	sent.Wait()
 
@@ -87,4 +90,26 @@ func TestMirrorHoldLetsProducersMove(t *testing.T) {
 	require.NoError(t, m.sendSequence(0))
 	require.NoError(t, m.sendSequence(1))
 	require.Equal(t, append(want, "22:sequence0", "23:sequence1"), m.target.CommittedValues("t"))
+}
+
+func TestMirrorHoldAndDryRunRefuseWhatCannotBeCopied(t *testing.T) {
+	e2e.Parallel(t)
+	m := newMirrorTest(t)
+	m.source.CreateUnreplicated("t", 1, "retention.bytes=1000000")
+	m.start("")
+	m.awaitCaughtUp("t")
+	m.from.intercept(func(_ kmsg.Request, forward func() kmsg.Response) kmsg.Response {
+		resp := forward()
+		if described, ok := resp.(*kmsg.DescribeConfigsResponse); ok {
+			for i := range described.Resources {
+				described.Resources[i].Configs = append(described.Resources[i].Configs, kmsg.DescribeConfigsResponseResourceConfig{
+					Name: "min.insync.replicas", Value: new("5"), Source: kmsg.ConfigSourceDynamicTopicConfig})
+			}
+		}
+		return resp
+	})
+	for _, args := range []string{"--dry-run", "--hold 5m"} {
+		require.Regexp(t, "configs of t: .*min.insync.replicas", m.exits(7, "promote", args))
+	}
+	require.ErrorIs(t, m.sendSequence(0), kerr.PolicyViolation)
 }

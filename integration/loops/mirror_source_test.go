@@ -245,15 +245,18 @@ func mirrorLogStart(t *testing.T, m *mirrorTest) {
 
 func mirrorStale(t *testing.T, m *mirrorTest) {
 	retention := map[string]int{"stale-tombstone": 1000, "stale-marker": 1000, "stale-not": 3_600_000}
-	for topic, ms := range retention {
-		m.source.CreateUnreplicated(topic, 1, "cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0",
-			fmt.Sprint("delete.retention.ms=", ms))
+	for topic := range retention {
+		m.source.CreateUnreplicated(topic, 1, "cleanup.policy=compact", "segment.ms=100", "min.cleanable.dirty.ratio=0")
 		m.source.Send(topic, 0, "key=value")
 	}
 	end := m.source.BeginTransaction("stale-marker", "aborted")
 	c := m.start("--topics stale-.*")
 	m.awaitCaughtUp("stale-tombstone", "stale-marker", "stale-not")
 	c.stop()
+	for topic, ms := range retention { // only now, or the topics would be compared instead
+		m.source.AlterConfig(topic, "delete.retention.ms", fmt.Sprint(ms))
+		m.source.AwaitConfig(topic, "delete.retention.ms", fmt.Sprint(ms))
+	}
 
 	tombstone := &kgo.Record{Topic: "stale-tombstone", Key: []byte("key")}
 	require.NoError(t, m.source.SharedClient().ProduceSync(t.Context(), tombstone).FirstErr())

@@ -228,6 +228,8 @@ func TestMirrorAfterPromotion(t *testing.T) {
 	m.awaitRound()
 	require.Equal(t, []string{"second"}, m.target.TopicNames())
 	m.promote("")
+	require.Contains(t, m.exits(20, "verify", "first"), "the topic was deleted here")
+	require.Equal(t, []string{"exit 20", "different topic/first"}, m.unexplained(""))
 	m.exits(0, "delete", "")
 	c.exits(0)
 	require.Equal(t, logsOf(t, m.source, "second"), logsOf(t, m.target, "second"))

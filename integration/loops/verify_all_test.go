@@ -7,6 +7,7 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/integration/internal/e2e"
@@ -76,10 +77,19 @@ func TestVerifyAllFindsEachPlantedDifference(t *testing.T) {
 	inTarget("cluster config auto.create.topics.enable=false")
 	m.source.AlterConfig("t", "max.message.bytes", "2000000")
 	m.source.CommitOffset("late", "t", 1)
+	inTarget("acl add --user CN=client --operation write --topic t --deny")
+	inTarget("acl add --user CN=local --operation read --topic t")
+	inSource("acl remove --user CN=client --operation read --topic t --yes")
+	inSource("user add half" + password)
+	_, err := m.target.KafkaAdmin().AlterUserSCRAMs(t.Context(), nil,
+		[]kadm.UpsertSCRAM{{User: "half", Mechanism: kadm.ScramSha512, Iterations: 4096, Password: "a password"}})
+	require.NoError(t, err)
 	m.exits(0, "verify", "")
 	m.source.Send("t", 0, "stranded")
-	require.Equal(t, []string{"exit 20", "different records t", "different broker-config/auto.create.topics.enable",
-		"different config/t/max.message.bytes", "different group/late", "different quota/user scram", "different user/scram"}, m.unexplained(""))
+	require.Equal(t, []string{"exit 20", "different records t", "different acl/allows User:CN=client read on topic t",
+		"different acl/denies User:CN=client write on topic t", "different broker-config/auto.create.topics.enable",
+		"different config/t/max.message.bytes", "different group/late", "different quota/user scram", "different user/half",
+		"different user/scram"}, m.unexplained(""))
 	m.exits(20, "verify", "")
 }
 
@@ -89,12 +99,14 @@ func TestVerifyAllFindsDifferencesBeforeThePromotion(t *testing.T) {
 	m.source.CreateUnreplicated("t", 1)
 	m.source.Send("t", 0, "a", "b")
 	m.source.CommitOffset("ahead", "t", 1)
-	c := m.start("")
-	m.awaitCaughtUp("t")
+	m.exits(0, "create", "")
+	m.run("--interval 500ms")
 	m.target.AwaitOffsets("ahead", e2e.Offsets{"t/0": 1})
+	m.source.AlterConfig("t", "retention.bytes", "1000000")
+	m.source.CreateUnreplicated("lagging", 1)
 	require.Equal(t, []string{"exit 0"}, m.unexplained(""))
-	c.stop()
 
+	m.target.CreateUnreplicated("new", 1)
 	m.source.CreateUnreplicated("new", 1)
 	m.target.CommitOffset("ahead", "t", 2)
 	m.source.CLIf("acl add --user CN=client --operation read --topic t --timeout 1m").RequireExit(0)

@@ -35,6 +35,7 @@ type MirrorState struct {
 type MirrorImport struct {
 	Epoch           int32   `json:"epoch"`
 	PromotionEpochs []int32 `json:"promotionEpochs,omitempty"` // by partition, once promoted
+	HoldUntil       int64   `json:"holdUntil,omitempty"`       // see metadata.Import
 }
 
 // NewMirrorState describes a mirror of img.
@@ -45,7 +46,7 @@ func NewMirrorState(img *metadata.Image, m *metadata.Mirror, now int64) MirrorSt
 		if t == nil {
 			continue
 		}
-		i := MirrorImport{Epoch: t.Partitions[0].ImportEpoch}
+		i := MirrorImport{Epoch: t.Partitions[0].ImportEpoch, HoldUntil: t.Import.HoldUntil}
 		if mt.Promoted {
 			for _, p := range t.Partitions[:len(mt.Partitions)] {
 				i.PromotionEpochs = append(i.PromotionEpochs, p.PromotionEpoch)

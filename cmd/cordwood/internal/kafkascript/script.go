@@ -62,7 +62,7 @@ var replacements = map[string]string{
 	"kafka-configs":             "use `cordwood topic alter`, `cordwood cluster config`, `cordwood user add` or `cordwood quota set`",
 	"kafka-consumer-groups":     "use `cordwood group list`, `cordwood group describe`, `cordwood group reset` or `cordwood group delete`",
 	"kafka-consumer-perf-test":  "time `cordwood consume TOPIC --exit`",
-	"kafka-delete-records":      "send DeleteRecords with a Kafka client, or lower retention.ms with `cordwood topic alter`",
+	"kafka-delete-records":      "use `cordwood topic delete-records`",
 	"kafka-dump-log":            "use `cordwood log dump`",
 	"kafka-features":            "use `cordwood cluster upgrade`",
 	"kafka-get-offsets":         "use `cordwood topic describe`",

@@ -39,6 +39,17 @@ func (c *Conn) AddImportedPartitions(ctx context.Context, topic string, importEp
 
 // SetImportedConfigs sets configs of a claimed topic.
 func (c *Conn) SetImportedConfigs(ctx context.Context, topic string, importEpoch int32, configs map[string]string) error {
+	return c.alterImported(ctx, topic, importedConfigsRequest(topic, importEpoch, configs))
+}
+
+// ValidateImportedConfigs returns the error that SetImportedConfigs would, and changes nothing.
+func (c *Conn) ValidateImportedConfigs(ctx context.Context, topic string, importEpoch int32, configs map[string]string) error {
+	req := importedConfigsRequest(topic, importEpoch, configs)
+	req.ValidateOnly = true
+	return c.alterImported(ctx, topic, req)
+}
+
+func importedConfigsRequest(topic string, importEpoch int32, configs map[string]string) *kmsg.IncrementalAlterConfigsRequest {
 	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
 		resource.Configs = append(resource.Configs, kmsg.IncrementalAlterConfigsRequestResourceConfig{Name: name, Value: new(configs[name])})
@@ -46,6 +57,10 @@ func (c *Conn) SetImportedConfigs(ctx context.Context, topic string, importEpoch
 	req := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	req.Resources = append(req.Resources, resource)
 	dialect.SetImportWriter(&req.UnknownTags, partition.Import{Epoch: importEpoch})
+	return req
+}
+
+func (c *Conn) alterImported(ctx context.Context, topic string, req *kmsg.IncrementalAlterConfigsRequest) error {
 	return retry(ctx, c.timeout, func(ctx context.Context) error {
 		to, err := c.controller(ctx)
 		if err != nil {

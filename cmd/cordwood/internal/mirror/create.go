@@ -214,6 +214,10 @@ func (c *checker) checkAccess(ctx context.Context, topics map[string]string, gro
 		} else {
 			c.problem((&access.QuotaChange{Entity: q.Entity, Set: q.Limits}).Check())
 		}
+		isDefault := q.Entity.User == access.Default || q.Entity.ClientID == access.Default
+		if c.State.Spec.Quotas && isDefault && q.Limits[access.ProduceRate] > 0 {
+			c.warn("the write quota of %s would throttle the copier: give its user a higher one here", logcopy.EntityName(q.Entity))
+		}
 	}
 }
 

@@ -17,6 +17,7 @@ type inspection struct {
 	deleted   map[logcopy.Partition]int64 // the source's log start offsets that are above the target's
 	offsets   []logcopy.GroupOffset       // of the source, under the local names
 	blockers  []error
+	lasting   []error // the blockers that remain when all clients have left the source
 	warnings  []error
 	differing []error // groups whose offsets here are not yet, or will never be, the source's
 	permanent bool    // waiting will not help
@@ -25,6 +26,11 @@ type inspection struct {
 
 func (i *inspection) block(format string, args ...any) {
 	i.blockers = append(i.blockers, fmt.Errorf(format, args...))
+}
+
+func (i *inspection) blockLasting(format string, args ...any) {
+	i.block(format, args...)
+	i.lasting = append(i.lasting, i.blockers[len(i.blockers)-1])
 }
 
 func (l *Link) inspect(ctx context.Context, topics []string) (*inspection, error) {
@@ -42,13 +48,13 @@ func (l *Link) inspect(ctx context.Context, topics []string) (*inspection, error
 	i := &inspection{names: names, ends: map[logcopy.Partition]int64{}, deleted: map[logcopy.Partition]int64{}}
 	if len(topics) == 0 {
 		for _, t := range l.missingTopics(source) {
-			i.block("topic %s is not mirrored yet: see cordwood mirror status", t.Name)
+			i.blockLasting("topic %s is not mirrored yet: see cordwood mirror status", t.Name)
 		}
 	}
 	present := l.present(names, source)
 	for _, name := range names {
 		if t := l.State.Topics[name]; !slices.Contains(present, name) {
-			i.block("the source of %s was deleted or re-created: fail the topic over, or delete it", name)
+			i.blockLasting("the source of %s was deleted or re-created: fail the topic over, or delete it", name)
 		} else if n := int(source[t.Source].Partitions); n != len(t.Partitions) {
 			i.block("%s has %d partitions, and its source %d", name, len(t.Partitions), n)
 		}
@@ -87,7 +93,7 @@ func (l *Link) inspectLogs(ctx context.Context, i *inspection, names []string) {
 			i.block("%s: %w", p, targetErr)
 			i.partial = true
 		case !valid && stored.SourceEpoch != record.NoEpoch:
-			i.block("%s has diverged from its source", p)
+			i.blockLasting("%s has diverged from its source", p)
 		case end != sourceEnds[n].Offset:
 			i.block("%s ends at offset %d, and its source at %d", p, end, sourceEnds[n].Offset)
 		case sourceStable[n].Offset < end:

@@ -75,7 +75,7 @@ func (l *Link) inspectTargetGroups(ctx context.Context, i *inspection, names []s
 		switch offset, known := here[key(o)]; {
 		case known && offset == o.Offset:
 		case active[o.Group]:
-			i.block("the offsets of group %s in %s are not copied: %s on this cluster", o.Group, o.Topic, logcopy.SkippedMembers)
+			i.blockLasting("the offsets of group %s in %s are not copied: %s on this cluster", o.Group, o.Topic, logcopy.SkippedMembers)
 		case known:
 			i.differing = append(i.differing, fmt.Errorf(
 				"group %s has other offsets in %s than on the source; promote copies those, unless a client has committed here",

@@ -49,7 +49,13 @@ func (l *Link) Inventory(ctx context.Context, records []*TopicComparison, ignore
 	v := &inventory{Link: l}
 	running := !l.State.Summary(l.State.Now).CopierSilent
 	v.addTopics(ctx, selects, records, running)
-	v.addConfigs(ctx, records)
+	var compared []string
+	for _, t := range records {
+		if len(t.Partitions) > 0 { // else the topic itself differs
+			compared = append(compared, t.Name)
+		}
+	}
+	v.addConfigs(ctx, compared)
 	v.addGroups(ctx, records, running)
 	v.addAccess(ctx, selects)
 	v.addQuotas(ctx)
@@ -65,14 +71,23 @@ func (l *Link) Inventory(ctx context.Context, records []*TopicComparison, ignore
 	return v.items, ctx.Err()
 }
 
-// addTopics lists the topics that are not selected, and lag that no copier will remove.
+// addTopics lists the topics that are not selected or were deleted after their promotion, and lag that no copier will remove.
 func (v *inventory) addTopics(ctx context.Context, selects func(string) bool, records []*TopicComparison, running bool) {
-	_, others, err := v.Source.Topics(ctx, func(name string) bool { return !selects(name) })
+	names := v.localNames()
+	deletedHere := func(source string) bool {
+		_, exists := v.State.Imports[names[source]]
+		return names[source] != "" && !exists
+	}
+	_, others, err := v.Source.Topics(ctx, func(name string) bool { return !selects(name) || deletedHere(name) })
 	if err != nil {
 		v.add("topic", "", VerdictFailed, "source: %v", err)
 	}
 	for _, t := range others {
-		v.add("topic", t.Name, VerdictLeftOut, "by --topics or --exclude")
+		if deletedHere(t.Name) {
+			v.add("topic", names[t.Name], VerdictDifferent, "it was promoted, and then deleted here")
+		} else {
+			v.add("topic", t.Name, VerdictLeftOut, "by --topics or --exclude")
+		}
 	}
 	for _, t := range records {
 		behind := slices.ContainsFunc(t.Partitions, func(p PartitionComparison) bool { return p.Lag > 0 })
@@ -83,13 +98,7 @@ func (v *inventory) addTopics(ctx context.Context, selects func(string) bool, re
 }
 
 // addConfigs adds one item for the equal configs of each topic, and one for every other config.
-func (v *inventory) addConfigs(ctx context.Context, records []*TopicComparison) {
-	var names []string
-	for _, t := range records {
-		if len(t.Partitions) > 0 { // else the topic itself differs
-			names = append(names, t.Name)
-		}
-	}
+func (v *inventory) addConfigs(ctx context.Context, names []string) {
 	source, _, sourceErr := v.Source.SomeConfigs(ctx, v.sourceNames(names))
 	target, _, targetErr := v.Target.SomeConfigs(ctx, names)
 	if err := cmp.Or(sourceErr, targetErr); err != nil {
@@ -113,7 +122,7 @@ func (v *inventory) addTopicConfigs(topic string, source, target logcopy.Configs
 		override, overridden := v.State.Spec.Configs[key]
 		deferredRule := key == metadata.SettingCommitRule && !v.State.Topics[topic].Promoted
 		switch have := target.Values[key]; {
-		case have == wanted[key]:
+		case have == wanted[key], key == metadata.SettingCleanupPolicy && sameList(have, wanted[key]):
 			equal++
 		case overridden && have == override:
 			v.add("config", topic+"/"+key, VerdictLeftOut, "-c sets %q instead of %q", have, wanted[key])
@@ -131,3 +140,5 @@ func (v *inventory) addTopicConfigs(topic string, source, target logcopy.Configs
 		v.add("config", topic+"/"+metadata.SettingSegmentBytes, VerdictNotComparable, "%s", adjustment)
 	}
 }
+
+func sameList(a, b string) bool { return slices.Equal(metadata.SplitList(a), metadata.SplitList(b)) }

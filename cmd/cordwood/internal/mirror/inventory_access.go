@@ -71,14 +71,17 @@ func (v *inventory) addAccess(ctx context.Context, selects func(string) bool) {
 	if err != nil {
 		v.add("acl", "", VerdictFailed, "source: %v", err)
 	}
-	prefixes, err := v.hiddenTopics(ctx, acls, kmsg.ACLResourcePatternTypePrefixed)
-	if err != nil {
-		v.add("topic", "", VerdictFailed, "source: %v", err)
+	prefixes, hiddenErr := v.hiddenTopics(ctx, acls, kmsg.ACLResourcePatternTypePrefixed)
+	if hiddenErr != nil {
+		v.add("topic", "", VerdictFailed, "source: %v", hiddenErr)
 	}
 	for _, prefix := range prefixes {
 		v.add("topic", prefix+"*", VerdictFailed, "the source's ACLs name this prefix, but this user cannot describe all its topics")
 	}
 	v.addACLs(ctx, acls, selects)
+	if err == nil {
+		v.addLocalACLs(ctx, acls)
+	}
 	v.addUsers(ctx, acls)
 }
 
@@ -116,10 +119,66 @@ func (v *inventory) addACLs(ctx context.Context, source []access.Rule, selects f
 			v.add("acl", acl.String(), VerdictEqual, "")
 		case namesTopic && !selects(acl.Name):
 			v.add("acl", acl.String(), VerdictLeftOut, "its topic is not selected")
+		case logcopy.ACLScope(v.State.Spec.ACLs) == logcopy.ACLsAll:
+			v.add("acl", acl.String(), VerdictDifferent, "it is missing here: add it with cordwood acl add")
 		default:
 			v.add("acl", acl.String(), VerdictDifferent, "it is missing here: add it with cordwood acl add, or use --acls all before the promotion")
 		}
 	}
+}
+
+// addLocalACLs adds the ACLs of the mirror's topics that only this cluster has. An ALLOW that an operator has added, such as for the
+// mirror's own user, fails no client.
+func (v *inventory) addLocalACLs(ctx context.Context, source []access.Rule) {
+	if logcopy.ACLScope(v.State.Spec.ACLs) == logcopy.ACLsNone {
+		return
+	}
+	err := v.Target.CheckEnforcesACLs(ctx)
+	if errors.Is(err, logcopy.ErrRefused) {
+		return
+	}
+	var have []access.Rule
+	if err == nil {
+		have, err = v.Target.AccessRules(ctx, client.AnyRule())
+	}
+	if err != nil {
+		v.add("acl", "", VerdictFailed, "%v", err)
+		return
+	}
+	for _, acl := range have {
+		covered := slices.DeleteFunc(v.State.TopicNames(), func(name string) bool { return !coversTopic(acl, name) })
+		if len(covered) == 0 || slices.ContainsFunc(source, func(s access.Rule) bool { return v.isCopy(acl, s) }) {
+			continue
+		}
+		switch {
+		case acl.Permission == kmsg.ACLPermissionTypeDeny:
+			v.add("acl", acl.String(), VerdictDifferent, "only this cluster has it, and it covers topic %s", covered[0])
+		case allIn([]access.Rule{acl}, v.State.ACLs):
+			v.add("acl", acl.String(), VerdictDifferent, "it was copied, and has been removed from the source since")
+		default:
+			v.add("acl", acl.String(), VerdictNotComparable, "only this cluster has it, and it covers topic %s", covered[0])
+		}
+	}
+}
+
+func coversTopic(acl access.Rule, topic string) bool {
+	switch {
+	case acl.Kind != kmsg.ACLResourceTypeTopic:
+		return false
+	case acl.Pattern == kmsg.ACLResourcePatternTypePrefixed:
+		return strings.HasPrefix(topic, acl.Name)
+	}
+	return acl.Name == topic || acl.Name == access.AnyName
+}
+
+// isCopy reports whether a local ACL is one of the source, as it is or for a renamed topic.
+func (l *Link) isCopy(local, source access.Rule) bool {
+	t := l.State.Topics[local.Name]
+	if local == source || t == nil || !coversTopic(source, t.Source) {
+		return local == source
+	}
+	source.Name, source.Pattern = local.Name, kmsg.ACLResourcePatternTypeLiteral
+	return local == source
 }
 
 // uncoveredByRename returns a topic that was renamed out of the prefix of an ACL and has no literal copy of it, or "".
@@ -158,12 +217,20 @@ func (v *inventory) addUsers(ctx context.Context, acls []access.Rule) {
 			hasSCRAM[name] = false
 		}
 	}
+	missing := map[string][]string{} // mechanisms, by user
 	for _, user := range there {
-		hasSCRAM[user.Name] = true
+		hasSCRAM[user.Name], missing[user.Name] = true, slices.Clone(user.Mechanisms)
+	}
+	exists := map[string]bool{}
+	for _, user := range here {
+		exists[user.Name] = len(user.Mechanisms) > 0
+		missing[user.Name] = slices.DeleteFunc(missing[user.Name], func(m string) bool { return slices.Contains(user.Mechanisms, m) })
 	}
 	for _, name := range slices.Sorted(maps.Keys(hasSCRAM)) {
 		switch {
-		case slices.ContainsFunc(here, func(a client.Account) bool { return a.Name == name && len(a.Mechanisms) > 0 }):
+		case exists[name] && len(missing[name]) > 0:
+			v.add("user", name, VerdictDifferent, "has no credential for %s here", strings.Join(missing[name], " or "))
+		case exists[name]:
 			v.add("user", name, VerdictNotComparable, "exists here, but passwords cannot be compared")
 		case hasSCRAM[name]:
 			v.add("user", name, VerdictDifferent, "must be created with cordwood user add or, from a KRaft cluster, user import")
@@ -182,7 +249,7 @@ func (v *inventory) addQuotas(ctx context.Context) {
 		return
 	}
 	var target []client.Quota
-	if len(source) > 0 {
+	if err == nil {
 		target, err = v.Target.Quotas(ctx)
 	}
 	if err != nil {
@@ -200,6 +267,10 @@ func (v *inventory) addQuotas(ctx context.Context) {
 		} else {
 			v.add("quota", name, VerdictDifferent, "%s in the source and %s here", formatLimits(q.Limits), formatLimits(have[q.Entity]))
 		}
+		delete(have, q.Entity)
+	}
+	for entity, limits := range have {
+		v.add("quota", logcopy.EntityName(entity), VerdictNotComparable, "only this cluster has it: %s", formatLimits(limits))
 	}
 }
 

@@ -56,7 +56,7 @@ func (v *inventory) addBrokerConfigs(ctx context.Context) map[string]string {
 	}
 	if mayAllowEveryone(source) && target[allowEveryone] != "true" {
 		v.add(kind, allowEveryone, VerdictFailed, "the source sets it, and may hide its value; if that is true, clients of resources "+
-			"without ACLs need access.allow_everyone_if_no_acl_found here")
+			"without ACLs need access.allow_everyone_if_no_acl_found here; if it is false, pass --ignore to verify")
 	}
 	return source
 }

@@ -157,8 +157,7 @@ func (p *partition) fetched(f *logcopy.Fetched, began, now time.Time) (chunk log
 	if hasGap {
 		p.topic.uncomparedAt = later(p.topic.uncomparedAt, now)
 	}
-	comparedLater := p.topic.compare && p.syncedAt.IsZero()
-	if hasGap && p.mayBeStale(now) && !comparedLater {
+	if hasGap && p.mayBeStale(now) && !p.topic.compare {
 		p.halt(metadata.StopStale, f.HighWatermark,
 			"it has been behind for longer than the source's delete.retention.ms of %s, and the source has compacted offsets from %d on, "+
 				"so tombstones or transaction markers may be missing", p.topic.deleteRetention, p.end)

@@ -68,8 +68,7 @@ func TestOnlyCompactedDataAfterALongOutageIsStale(t *testing.T) {
 		"nothing compacted": {func(*partition) {}, false, 2 * time.Hour, false},
 		"epoch markers":     {func(p *partition) { p.topic.compacted = false }, true, 2 * time.Hour, false},
 		"slow first copy":   {func(p *partition) { p.syncedAt = time.Time{} }, true, 0, true},
-		"compared later":    {func(p *partition) { p.syncedAt, p.topic.compare = time.Time{}, true }, true, 0, false},
-		"marked, caught up": {func(p *partition) { p.topic.compare = true }, true, 2 * time.Hour, true},
+		"compared later":    {func(p *partition) { p.topic.compare = true }, true, 2 * time.Hour, false},
 		"nothing imported":  {func(p *partition) { p.end = 0 }, true, 2 * time.Hour, false},
 		"accepted":          {func(p *partition) { p.acceptedBelow = 11 }, true, 2 * time.Hour, false},
 	} {

@@ -49,10 +49,24 @@ func (e *BlockedError) Unwrap() error { return logcopy.ErrRefused }
 
 // Promote makes topics writable, all or none, once the source is idle and everything has been copied.
 func (l *Link) Promote(ctx context.Context, opt PromoteOptions) (*Promotion, error) {
-	if opt.Hold > 0 {
-		return l.promoteHeld(ctx, opt)
+	h, err := l.currentHold(ctx, opt.Topics)
+	if err == nil && opt.Hold > 0 {
+		h, err = l.startHold(ctx, opt, h)
 	}
-	return l.promote(ctx, opt)
+	if err != nil {
+		return nil, h.explain(err)
+	}
+	opt.Wait = max(opt.Wait, opt.Hold)
+	result, err := l.promote(ctx, opt)
+	if err != nil {
+		return nil, h.explain(err)
+	}
+	if h.lapsed || h.expired() {
+		result.HoldExpired = true
+		result.Warnings = append(result.Warnings,
+			"a hold expired before the promotion: if producers had moved, their sends have failed with POLICY_VIOLATION; restart them")
+	}
+	return result, nil
 }
 
 // promote claims the topics and commits the final group offsets itself. The coordinators then reject whatever a delayed or paused copier
@@ -65,6 +79,11 @@ func (l *Link) promote(ctx context.Context, opt PromoteOptions) (*Promotion, err
 	settled, err := l.awaitSettled(ctx, opt)
 	if err != nil {
 		return nil, err
+	}
+	if opt.DryRun { // else finishCopy finds them
+		if blockers := l.checkSettings(ctx, settled.names); len(blockers) > 0 {
+			return nil, &BlockedError{blockers}
+		}
 	}
 	differing, err := l.checkCompacted(ctx, settled.names, opt.Meter)
 	if err != nil {

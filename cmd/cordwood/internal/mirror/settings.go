@@ -72,6 +72,32 @@ func deleteRetentionOf(configs map[string]string) time.Duration {
 // copyConfigs gives read-only topics the effective configs of their sources, which it returns by source name. failed has the errors of
 // single topics.
 func (l *Link) copyConfigs(ctx context.Context, names []string) (source map[string]logcopy.Configs, failed []error, err error) {
+	return l.changeConfigs(ctx, names, l.Target.SetImportedConfigs)
+}
+
+// checkSettings returns why the configs of some topics, the ACLs or the quotas could not be copied now. It changes nothing.
+func (l *Link) checkSettings(ctx context.Context, names []string) []error {
+	if len(names) == 0 {
+		return nil
+	}
+	_, failed, err := l.changeConfigs(ctx, names, l.Target.ValidateImportedConfigs)
+	failed = append(failed, err)
+	if logcopy.ACLScope(l.State.Spec.ACLs) != logcopy.ACLsNone {
+		_, _, err := l.planACLs(ctx, l.localNames(), nil)
+		failed = append(failed, err)
+	}
+	if l.State.Spec.Quotas && !l.State.AnyPromoted() {
+		_, err := l.Source.Quotas(ctx)
+		failed = append(failed, err)
+	}
+	return slices.DeleteFunc(failed, func(err error) bool { return err == nil })
+}
+
+type configChange func(ctx context.Context, topic string, importEpoch int32, configs map[string]string) error
+
+func (l *Link) changeConfigs(
+	ctx context.Context, names []string, change configChange,
+) (source map[string]logcopy.Configs, failed []error, err error) {
 	sourceNames := l.sourceNames(names)
 	if source, failed, err = l.Source.SomeConfigs(ctx, sourceNames); err != nil {
 		return nil, nil, fmt.Errorf("source: %w", err)
@@ -92,7 +118,7 @@ func (l *Link) copyConfigs(ctx context.Context, names []string) (source map[stri
 		if !described || len(want) == 0 {
 			continue
 		}
-		if err := l.Target.SetImportedConfigs(ctx, name, l.importRef(name).Epoch, want); err != nil {
+		if err := change(ctx, name, l.importRef(name).Epoch, want); err != nil {
 			failed = append(failed, err)
 		}
 	}

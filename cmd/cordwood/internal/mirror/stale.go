@@ -15,8 +15,8 @@ import (
 // compaction that reaches it. partition.mayBeStale says nothing about such a source, so its compacted topics are compared by key: by the
 // copier after it has crossed a gap, and again before a promotion.
 //
-// So is a topic with a short delete.retention.ms, which no first copy could meet. It is marked in the metadata before its first import,
-// so that neither a restart of the copier nor a later change of the config can skip the comparison.
+// So is a topic with a short delete.retention.ms, which a first copy or a restart would exceed. It is marked in the metadata before its
+// first import, so that neither a restart of the copier nor a later change of the config can skip the comparison.
 
 const (
 	// comparisonRetry is how long the copier waits after a comparison has failed.
@@ -25,7 +25,7 @@ const (
 	shortDeleteRetention = time.Hour
 )
 
-// needsComparison reports whether a new topic is marked. Below the metadata level of the mark, its first copy may stop as stale.
+// needsComparison reports whether a new topic is marked. Below the metadata level of the mark, it may stop as stale.
 func (l *Link) needsComparison(source logcopy.Configs) bool {
 	return l.State.Level >= metadata.PartialFailureLevel && source.Compacted() && deleteRetentionOf(source.Values) < shortDeleteRetention
 }

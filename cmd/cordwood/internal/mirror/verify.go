@@ -3,6 +3,7 @@ package mirror
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
 	"cordwood/fsm/metadata"
@@ -54,6 +55,9 @@ func (l *Link) Verify(ctx context.Context, names []string, parallel int, meter *
 	selected, err := l.selectTopics(names, true)
 	if err != nil {
 		return nil, err
+	}
+	if len(names) > 0 { // also those that were deleted after their promotion
+		selected = slices.Compact(slices.Sorted(slices.Values(names)))
 	}
 	meter.Begin("reading offsets", 0)
 	pairs, err := l.pairTopics(ctx, selected, len(names) == 0)
