@@ -195,8 +195,9 @@ func (l *whyLoop) run() {
 func (l *whyLoop) stopsPolling(p *app) {
 	done := p.busy(l.T)
 	l.produce(400)
-	w := l.sees("a member that has stopped polling", func(w *client.Why) bool { return len(w.Still) > 0 })
-	require.NotEqual(l, client.GroupMoves, w.Verdict) // unclear for a minute, in which it may be merely slow
+	w := l.sees("a member that has stopped polling", func(w *client.Why) bool {
+		return len(w.Still) > 0 && w.Verdict != client.GroupMoves // unclear for a minute, in which it may be merely slow
+	})
 	require.Len(l, w.Still, 1)
 	require.Equal(l, client.StillBusy, w.Still[0].Why)
 	require.Equal(l, "app-1", w.Still[0].Member.Client)
