@@ -116,5 +116,5 @@ func (a *app) note(format string, args ...any) {
 	if a.barShown.Load() {
 		line = eraseLine + line
 	}
-	fmt.Fprintln(a.err, line)
+	_, _ = fmt.Fprintln(a.err, line)
 }

@@ -85,15 +85,15 @@ func (v *healthView) table(w io.Writer, wide bool) {
 	case v.Healthy:
 		fmt.Fprintln(w, "HEALTHY")
 	case slices.ContainsFunc(v.Reasons, isProblem):
-		fmt.Fprintf(w, "UNHEALTHY  %s\n", count(len(v.Reasons), "reason"))
+		_, _ = fmt.Fprintf(w, "UNHEALTHY  %s\n", count(len(v.Reasons), "reason"))
 	default:
-		fmt.Fprintf(w, "UNKNOWN  %s\n", count(len(v.Reasons), "reason"))
+		_, _ = fmt.Fprintf(w, "UNKNOWN  %s\n", count(len(v.Reasons), "reason"))
 	}
 	for _, r := range v.Reasons {
-		fmt.Fprintln(w, "  "+r.line(wide))
+		_, _ = fmt.Fprintln(w, "  "+r.line(wide))
 	}
 	for _, r := range v.Warnings {
-		fmt.Fprintln(w, "  warning: "+r.line(wide))
+		_, _ = fmt.Fprintln(w, "  warning: "+r.line(wide))
 	}
 }
 

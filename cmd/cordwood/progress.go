@@ -105,7 +105,7 @@ func (p *progressDisplay) fit(text string) string {
 // clear erases the bar.
 func (p *progressDisplay) clear() {
 	if p.app.barShown.Swap(false) {
-		fmt.Fprint(p.app.err, eraseLine)
+		_, _ = fmt.Fprint(p.app.err, eraseLine)
 	}
 }
 

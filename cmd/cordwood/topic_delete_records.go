@@ -34,9 +34,9 @@ type recordDeletionsView struct {
 }
 
 func (v *recordDeletionsView) table(w io.Writer, _ bool) {
-	fmt.Fprintln(w, "TOPIC\tPART\tOLD START\tNEW START\tOFFSETS\tSTATUS")
+	_, _ = fmt.Fprintln(w, "TOPIC\tPART\tOLD START\tNEW START\tOFFSETS\tSTATUS")
 	for _, p := range v.Partitions {
-		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%s\n", p.Topic, p.Partition, p.From, p.To, p.To-p.From, p.Status)
+		_, _ = fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%s\n", p.Topic, p.Partition, p.From, p.To, p.To-p.From, p.Status)
 	}
 }
 
