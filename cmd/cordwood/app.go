@@ -116,5 +116,5 @@ func (a *app) note(format string, args ...any) {
 	if a.barShown.Load() {
 		line = eraseLine + line
 	}
-	_, _ = fmt.Fprintln(a.err, line)
+	fmt.Fprintln(a.err, line)
 }

@@ -62,7 +62,7 @@ func writeGroup(w io.Writer, g *client.Group, wide bool, now time.Time) {
 		fmt.Fprintln(w)
 	}
 	if omitted := g.LagOmits(); omitted != "" {
-		_, _ = fmt.Fprintf(w, "The total lag is partial: it leaves out %s.\n", omitted)
+		fmt.Fprintf(w, "The total lag is partial: it leaves out %s.\n", omitted)
 	}
 	writeExpiry(w, g, now)
 }
@@ -110,7 +110,7 @@ func writeExpiry(w io.Writer, g *client.Group, now time.Time) {
 	}
 	if n > 0 {
 		left := configs.Duration(max(0, first.Sub(now)).Round(time.Minute))
-		_, _ = fmt.Fprintf(w, "Committed offsets will expire in %s, the first in %s, unless a member consumes there again.\n",
+		fmt.Fprintf(w, "Committed offsets will expire in %s, the first in %s, unless a member consumes there again.\n",
 			count(n, "partition"), left)
 	}
 }

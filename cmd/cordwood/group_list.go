@@ -33,13 +33,13 @@ func newGroupListView(groups []client.ListedGroup) *groupListView {
 }
 
 func (v *groupListView) table(w io.Writer, _ bool) {
-	_, _ = fmt.Fprintln(w, "GROUP\tSTATE\tTYPE\tPROTOCOL\tCOORDINATOR\tLAG")
+	fmt.Fprintln(w, "GROUP\tSTATE\tTYPE\tPROTOCOL\tCOORDINATOR\tLAG")
 	for _, g := range v.Groups {
 		lag := intOrDash(g.Lag)
 		if g.LagPartial && g.Lag >= 0 {
 			lag += " (partial)"
 		}
-		_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\n", g.Name, g.State, dash(g.Type), dash(g.ProtocolType), g.Coordinator, lag)
+		fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%d\t%s\n", g.Name, g.State, dash(g.Type), dash(g.ProtocolType), g.Coordinator, lag)
 	}
 }
 

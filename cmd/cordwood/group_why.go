@@ -22,7 +22,7 @@ func (v *whyView) table(w io.Writer, _ bool) {
 	fmt.Fprintln(w, v.Answer+".")
 	ago := func(at int64) string { return howLong(v.Now-at) + " ago" }
 	if len(v.Waits) > 0 {
-		_, _ = fmt.Fprintln(w, "\nWAITING FOR\tACTION\tLAST HEARTBEAT\tTIMES OUT")
+		fmt.Fprintln(w, "\nWAITING FOR\tACTION\tLAST HEARTBEAT\tTIMES OUT")
 		for _, d := range v.Waits {
 			fmt.Fprintf(w, "%s\t%s\t%s ago\t%s\n", client.Name(d.Who), d.For, howLong(d.Silent), after(d.Left))
 		}
@@ -32,7 +32,7 @@ func (v *whyView) table(w io.Writer, _ bool) {
 		if v.Verdict == client.GroupUnclear {
 			heading = "WAITING"
 		}
-		_, _ = fmt.Fprintln(w, "\n"+heading+"\tLAG\tSINCE\tMEMBER\tLAST HEARTBEAT")
+		fmt.Fprintln(w, "\n"+heading+"\tLAG\tSINCE\tMEMBER\tLAST HEARTBEAT")
 		for _, s := range v.Still {
 			who, seen, since := "-", "-", ago(s.Since)
 			if s.Why == client.StillNoLeader { // the coordinator does not know when the leader failed
@@ -41,12 +41,12 @@ func (v *whyView) table(w io.Writer, _ bool) {
 			if s.Member.Member != "" {
 				who, seen = client.Name(s.Member), howLong(s.Silent)+" ago"
 			}
-			_, _ = fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", client.PartitionNames(s.Partitions), intOrDash(s.Unread), since, who, seen)
+			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", client.PartitionNames(s.Partitions), intOrDash(s.Unread), since, who, seen)
 		}
 	}
 	writeBlockers(w, v.Blockers, time.UnixMilli(v.Now))
 	if len(v.Rebalances) > 0 {
-		_, _ = fmt.Fprintln(w, "\nREBALANCED\tTOOK\tCAUSE\tDELAYED BY")
+		fmt.Fprintln(w, "\nREBALANCED\tTOOK\tCAUSE\tDELAYED BY")
 		for _, r := range v.Rebalances {
 			took, slow := "ongoing", "-"
 			if r.Ended > 0 {

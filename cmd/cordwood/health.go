@@ -85,15 +85,15 @@ func (v *healthView) table(w io.Writer, wide bool) {
 	case v.Healthy:
 		fmt.Fprintln(w, "HEALTHY")
 	case slices.ContainsFunc(v.Reasons, isProblem):
-		_, _ = fmt.Fprintf(w, "UNHEALTHY  %s\n", count(len(v.Reasons), "reason"))
+		fmt.Fprintf(w, "UNHEALTHY  %s\n", count(len(v.Reasons), "reason"))
 	default:
-		_, _ = fmt.Fprintf(w, "UNKNOWN  %s\n", count(len(v.Reasons), "reason"))
+		fmt.Fprintf(w, "UNKNOWN  %s\n", count(len(v.Reasons), "reason"))
 	}
 	for _, r := range v.Reasons {
-		_, _ = fmt.Fprintln(w, "  "+r.line(wide))
+		fmt.Fprintln(w, "  "+r.line(wide))
 	}
 	for _, r := range v.Warnings {
-		_, _ = fmt.Fprintln(w, "  warning: "+r.line(wide))
+		fmt.Fprintln(w, "  warning: "+r.line(wide))
 	}
 }
 

@@ -31,7 +31,7 @@ func (v *drainView) table(w io.Writer, wide bool) {
 	if v.Hidden > 0 && len(v.Leads)+len(v.Refuse) == 0 {
 		mayStop = "unknown"
 	}
-	_, _ = fmt.Fprintf(w, "NODE\tSTATUS\tLEADS\tMAY STOP\n%d\t%s\t%d\t%s\n", v.Node, v.Status, len(v.Leads), mayStop)
+	fmt.Fprintf(w, "NODE\tSTATUS\tLEADS\tMAY STOP\n%d\t%s\t%d\t%s\n", v.Node, v.Status, len(v.Leads), mayStop)
 	list := func(what, defaultReason string, all []client.Dependent) {
 		for i, d := range all {
 			if !wide && i == detailsShown {
@@ -48,12 +48,12 @@ func (v *drainView) table(w io.Writer, wide bool) {
 		fmt.Fprintln(w)
 	}
 	if v.Hidden > 0 {
-		_, _ = fmt.Fprintf(w, "  not checked: %s of topics that you are not authorized to describe\n", count(v.Hidden, "replica"))
+		fmt.Fprintf(w, "  not checked: %s of topics that you are not authorized to describe\n", count(v.Hidden, "replica"))
 	}
 	list("is still led by this node", "no other replica can take over at the moment; see cordwood health", v.Leads)
 	list("refuses acks=all while this node is stopped", "another replica is catching up", v.Refuse)
 	if len(v.Exposed) > 0 {
-		_, _ = fmt.Fprintf(w, "  if one more node fails while this one is stopped, acks=all is refused by %s\n", partitionSummary(v.Exposed, wide))
+		fmt.Fprintf(w, "  if one more node fails while this one is stopped, acks=all is refused by %s\n", partitionSummary(v.Exposed, wide))
 	}
 }
 

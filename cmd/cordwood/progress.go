@@ -105,7 +105,7 @@ func (p *progressDisplay) fit(text string) string {
 // clear erases the bar.
 func (p *progressDisplay) clear() {
 	if p.app.barShown.Swap(false) {
-		_, _ = fmt.Fprint(p.app.err, eraseLine)
+		fmt.Fprint(p.app.err, eraseLine)
 	}
 }
 

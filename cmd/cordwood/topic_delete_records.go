@@ -34,9 +34,9 @@ type recordDeletionsView struct {
 }
 
 func (v *recordDeletionsView) table(w io.Writer, _ bool) {
-	_, _ = fmt.Fprintln(w, "TOPIC\tPART\tOLD START\tNEW START\tOFFSETS\tSTATUS")
+	fmt.Fprintln(w, "TOPIC\tPART\tOLD START\tNEW START\tOFFSETS\tSTATUS")
 	for _, p := range v.Partitions {
-		_, _ = fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%s\n", p.Topic, p.Partition, p.From, p.To, p.To-p.From, p.Status)
+		fmt.Fprintf(w, "%s\t%d\t%d\t%d\t%d\t%s\n", p.Topic, p.Partition, p.From, p.To, p.To-p.From, p.Status)
 	}
 }
 
