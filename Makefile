@@ -184,7 +184,7 @@ console-smoke: build ## the short form of console-test: every page once, without
 
 .PHONY: console-checks
 console-checks: build ## run the console's advice after real failures; search ten million records and report the node's memory
-	$(LOOP) -run 'TestConsoleAdvice|TestConsoleSearchOfTenMillion'
+	$(LOOP) -run 'TestConsoleAdvice|TestConsoleSearchOf'
 
 .PHONY: monitoring-test
 monitoring-test: build ## fire every alert with a real fault and run every dashboard query (needs Prometheus; PROMETHEUS=/path/to/it)

@@ -155,6 +155,20 @@ func TestConsoleSearch(t *testing.T) {
 	})
 }
 
+func TestConsoleSearchOfAnOfflinePartitionIsPartial(t *testing.T) {
+	e2e.OptIn(t, "console-checks")
+	c := e2e.Start(t, 3, harness.Options{})
+	c.CreateTopicOn("orders", [][]int32{{1}, {3}})
+	c.Send("orders", 0, "reachable")
+	c.Send("orders", 1, "offline")
+	require.NoError(t, c.Nodes[2].Kill())
+	e2e.AwaitFenced(t, c.Nodes[0], c.Nodes[2], e2e.LongWait)
+	found := consoleClient{}.search(t, c.Nodes[0].HTTP, "orders", object{"toTime": time.Now().UnixMilli()})
+	require.Equal(t, []string{"reachable"}, found.values())
+	require.Equal(t, []string{"partition 1 is not searched: it has no reachable leader"}, found.Missing)
+	require.False(t, found.Complete)
+}
+
 func TestConsoleSearchOfTenMillionRecords(t *testing.T) {
 	e2e.OptIn(t, "console-checks")
 	const records, needle = 10_000_000, 9_876_543

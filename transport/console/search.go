@@ -4,7 +4,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
+	"slices"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -176,13 +178,16 @@ func (s *searchSource) plan(ctx context.Context, topicID string, req *searchRequ
 		to = *req.ToTime + 1
 	}
 	offsets := map[int64]map[int32]int64{}
+	// Each request waits for the leaders that do not respond, so they are asked at most once.
+	reachable := slices.DeleteFunc(slices.Clone(partitions), func(p int32) bool { return s.leaders.Nodes[p] < 0 })
 	for _, at := range []int64{client.End, from, to} {
-		if offsets[at] != nil {
+		if offsets[at] != nil || len(reachable) == 0 {
 			continue
 		}
-		if offsets[at], err = s.client.Offsets(ctx, s.topic, partitions, at); err != nil {
+		if offsets[at], err = s.client.Offsets(ctx, s.topic, reachable, at); err != nil {
 			return nil, err
 		}
+		reachable = slices.Sorted(maps.Keys(offsets[at]))
 	}
 	cursor := &search.Cursor{TopicID: topicID, Skipped: []string{}}
 	for _, p := range partitions {
@@ -190,7 +195,7 @@ func (s *searchSource) plan(ctx context.Context, topicID string, req *searchRequ
 		next, nextKnown := offsets[from][p]
 		end, endKnown := offsets[to][p]
 		if !logEndKnown || !nextKnown || !endKnown {
-			cursor.Skip("partition %d is not searched: %v", p, errNoEnd)
+			cursor.Skip("partition %d is not searched: it has no reachable leader", p)
 			continue
 		}
 		if next < 0 { // no record is that recent

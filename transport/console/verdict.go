@@ -329,8 +329,8 @@ func (p *snapshot) reason(h *client.Reason, now *Now) Reason {
 		return p.nodeDownReason(now)
 	}
 	a := advices[h.Kind]
-	r := Reason{ID: h.Kind, Level: cmp.Or(a.level, levelWarning), Title: h.Kind, Text: []string{a.text}, Steps: a.steps, Runbook: client.Runbook(h.Kind),
-		Details: h.Details[:min(len(h.Details), detailsShown)]}
+	r := Reason{ID: h.Kind, Level: cmp.Or(a.level, levelWarning), Title: h.Kind, Text: []string{a.text}, Steps: a.steps,
+		Runbook: client.Runbook(h.Kind), Details: h.Details[:min(len(h.Details), detailsShown)]}
 	count := h.Count
 	if h.Kind == client.UnderReplicated { // those with one in-sync replica have a reason of their own
 		more := slices.DeleteFunc(slices.Clone(h.Details), p.isSingle)
