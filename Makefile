@@ -23,6 +23,7 @@ FUZZERS ?=
 PAGE    ?=
 MINIO   ?= $(shell command -v minio)
 WEED    ?= $(shell command -v weed)
+FROM_KAFKA ?=
 # Most tests wait for timers, so more of them run at once than there are cores. Vet is left to make lint.
 TAGGED   = go test -tags "hashicorpmetrics integration" -vet=off -count 1 -timeout 90m
 E2E      = -v -target $@ -parallel $(AT_ONCE) -rounds $(ROUNDS) -seed $(SEED)
@@ -315,8 +316,8 @@ mirror-kafka: build ## mirror Kafka 2.3, 2.8, 3.9 and 4.4 as they lose, delete a
 	$(LOOP) -run 'TestMirrorSource|TestMirrorCrossesHugeGaps|TestMirrorOfOlderKafka|TestImportUsersOfKafka' -kafka "$(CURDIR)/$(KAFKA)"
 
 .PHONY: migrate
-migrate: build ## mirror a real Kafka under load and faults, promote, and move its clients and a Streams application (needs Java and Maven)
-	go run ./integration/tools -migrate -out .cache/migrate.md
+migrate: build ## migrate from a secured Kafka 2.8 and 4.4 under load and faults; FROM_KAFKA=2.8 runs one (needs Java, Maven and Python)
+	go run ./integration/tools -migrate -only '$(FROM_KAFKA)' -out .cache/migrate.md
 
 .PHONY: mixed
 mixed: build ## upgrade a cluster of each release node by node under load, with a rollback

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -70,5 +71,25 @@ func TestFindsSkippedRepeatedAndMovedRecords(t *testing.T) {
 	} {
 		require.Equal(t, c.plain, compareRecords(topicRecords{1: c.got}, want, false, describe) == nil, name)
 		require.Equal(t, c.compacted, compareRecords(topicRecords{1: c.got}, want, true, describe) == nil, name)
+	}
+}
+
+func TestFindsFaultsInTheSequencesOfProducers(t *testing.T) {
+	sent := map[string]int{"a": 9, "b": 1}
+	log := func(first string) (records topicRecords) {
+		for partition, text := range []string{first, "a=1 a=5", "a=2 a=6", "a=3 a=7"} {
+			for field := range strings.FieldsSeq(text) {
+				key, value, _ := strings.Cut(field, "=")
+				records[partition] = append(records[partition], &kgo.Record{Key: []byte(key), Value: []byte(value)})
+			}
+		}
+		return records
+	}
+	require.NoError(t, checkSequences(log("a=0 b=0 a=4 a=8"), sent))
+	for name, first := range map[string]string{
+		"skipped": "a=0 b=0 a=8", "truncated": "a=0 b=0 a=4", "repeated": "a=0 b=0 a=4 a=4 a=8", "reordered": "a=0 b=0 a=8 a=4",
+		"never sent": "a=0 b=0 a=4 a=8 a=12", "unknown producer": "a=0 b=0 a=4 a=8 c=0", "missing producer": "a=0 a=4 a=8",
+	} {
+		require.Error(t, checkSequences(log(first), sent), name)
 	}
 }

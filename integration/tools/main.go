@@ -19,6 +19,7 @@ import (
 	"os/signal"
 	"path/filepath"
 	"regexp"
+	"slices"
 	"syscall"
 )
 
@@ -40,7 +41,7 @@ func main() {
 	only := flag.String("only", "", "run only programs whose name matches this regular expression (eos: the exactly-once runs)")
 	flag.BoolVar(&opt.download, "download", false, "only download the programs")
 	flag.BoolVar(&opt.skipAbsent, "skip-absent", false, "do not fail for programs that are not installed")
-	flag.BoolVar(&opt.migrate, "migrate", false, "only migrate the clients of a real Kafka to Cordwood, with faults")
+	flag.BoolVar(&opt.migrate, "migrate", false, "only migrate the clients of a real Kafka to Cordwood; -only then matches its version")
 	flag.BoolVar(&opt.benchmark, "bench-mirror", false, "only compare the throughput of cordwood mirror run and MirrorMaker 2")
 	opt.bench.register()
 	flag.Parse()
@@ -72,18 +73,10 @@ func (opt options) run(ctx context.Context) error {
 		}
 		opt.cache = filepath.Join(dir, "cordwood-tools")
 	}
-	switch {
-	case opt.migrate:
-		return opt.table(ctx, []tool{migrate})
-	case opt.benchmark:
+	if opt.benchmark {
 		return opt.benchMirror(ctx)
 	}
-	var chosen []tool
-	for _, t := range tools {
-		if opt.only.MatchString(t.id()) {
-			chosen = append(chosen, t)
-		}
-	}
+	chosen := opt.choose()
 	if len(chosen) == 0 {
 		return fmt.Errorf("no program matches %s", opt.only)
 	}
@@ -97,6 +90,14 @@ func (opt options) run(ctx context.Context) error {
 		return all
 	}
 	return opt.table(ctx, chosen)
+}
+
+// choose returns the programs that -only matches, or the migrations whose version of Kafka it matches.
+func (opt options) choose() []tool {
+	if opt.migrate {
+		return slices.DeleteFunc(slices.Clone(migrations), func(t tool) bool { return !opt.only.MatchString(t.version) })
+	}
+	return slices.DeleteFunc(slices.Clone(tools), func(t tool) bool { return !opt.only.MatchString(t.id()) })
 }
 
 // table runs programs one after another, prints the table and writes it to a file.

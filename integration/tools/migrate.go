@@ -4,11 +4,12 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"math/rand/v2"
+	"os"
 	"path/filepath"
 	"slices"
 	"strings"
-	"syscall"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -19,21 +20,48 @@ import (
 	"cordwood/transport/client"
 )
 
-// migrate is make migrate. Its clients are in migrate_clients.go, and its checks in migrate_checks.go.
-var migrate = tool{
-	name: streams.name, title: "Migration from Kafka", version: "4.4.0",
-	use:  "producers, consumer groups and a Streams application move to Cordwood",
-	jars: streams.jars, once: streams.once, eos: true,
-	run: func(ctx context.Context, s *stage) error {
-		ctx, fail := context.WithCancelCause(ctx)
-		defer fail(nil)
-		m := migration{stage: s, fail: fail, history: newHistory(), producers: newWorkers(fail), consumers: newWorkers(fail)}
-		return m.run(ctx)
+// migrations are make migrate. Their steps are in the files migrate_*.go: the commands of the guide, security, clients and checks.
+var migrations = []tool{
+	{
+		name: "migrate-2.8", title: "Migration from Kafka with ZooKeeper", version: "2.8.2",
+		use:  "producers, consumer groups and a Streams application move to Cordwood, over SASL_SSL",
+		jars: streams.jars, once: streams.once, eos: true,
+		nodes: secureNodes, run: migrateFromZooKeeper,
+	},
+	{
+		name: "migrate-4.4", title: "Migration from Kafka", version: "4.4.0",
+		use:  "the same clients move after faults, and keep their passwords",
+		jars: streams.jars, wheels: []string{"confluent-kafka==2.16.1"}, once: streams.once, eos: true,
+		nodes: secureNodes, run: migrateFromKRaft,
 	},
 }
 
+// migrateFromZooKeeper names its source with a client.properties file. It has a single broker and no faults, to save time.
+func migrateFromZooKeeper(ctx context.Context, s *stage) error {
+	m := &migration{stage: s, fromProperties: true}
+	m.old = &systems.Kafka{Version: "2.8.2", Nodes: 1, Properties: "authorizer.class.name=kafka.security.authorizer.AclAuthorizer"}
+	return m.run(ctx, m.secureSource, m.prepare, m.createSourceTopics, m.warnsOfAllowEveryone, m.loadSource,
+		m.startMirror, m.advances, m.awaitInSync, m.missesUsers, m.addUsers, m.verifyAll,
+		m.stopClients, m.promote, m.verifyAll, m.compareClusters,
+		m.loadTarget, m.checkClients, m.verifyAll)
+}
+
+// migrateFromKRaft names its source with a profile.
+func migrateFromKRaft(ctx context.Context, s *stage) error {
+	m := &migration{stage: s}
+	m.old = &systems.Kafka{Nodes: 3, Properties: `authorizer.class.name=org.apache.kafka.metadata.authorizer.StandardAuthorizer
+default.replication.factor=3
+min.insync.replicas=2`}
+	stopSource := func(context.Context) error { return m.old.Stop() }
+	return m.run(ctx, m.secureSource, m.prepare, m.createSourceTopics, m.loadSource,
+		m.startMirror, m.injectFaults, m.awaitInSync, m.missesUsers, m.importUsers, m.verifyAll,
+		m.stopClients, m.rollProducers, m.promote, m.verifyAll, m.compareClusters,
+		stopSource, m.loadTarget, m.checkClients)
+}
+
 const (
-	mirrorName = "old"
+	mirrorName             = "old"
+	sourceName, targetName = "kafka", "cordwood"
 
 	plainTopic, compactedTopic, compressedTopic, transactionalTopic = "plain", "compacted", "compressed", "transactional"
 
@@ -50,17 +78,17 @@ var eagerCompaction = map[string]string{"cleanup.policy": "compact", "segment.ms
 // The heap, the JVM's options and the properties let three Kafka nodes run beside everything else on a small machine.
 const sourceHeap, sourceJavaOptions = "320m", "-XX:+UseSerialGC -XX:TieredStopAtLevel=1"
 
-const sourceProperties = `default.replication.factor=3
-min.insync.replicas=2
-offsets.topic.num.partitions=3
+const sourceProperties = `offsets.topic.num.partitions=3
 transaction.state.log.num.partitions=3
 transaction.abort.timed.out.transaction.cleanup.interval.ms=1000
 group.initial.rebalance.delay.ms=0
 log.cleaner.backoff.ms=2000
-log.cleaner.dedupe.buffer.size=8388608`
+log.cleaner.dedupe.buffer.size=8388608
+`
 
 // streamsConfigs outlast Kafka's failover on a busy machine. Streams can die if Kafka aborts a transaction that it is committing.
-var streamsConfigs = []string{"transaction.timeout.ms=45000", "session.timeout.ms=45000", "commit.interval.ms=1000",
+// With a shorter commit interval, a busy machine leaves it no time between the commits.
+var streamsConfigs = []string{"transaction.timeout.ms=45000", "session.timeout.ms=45000", "commit.interval.ms=5000",
 	"repartition.purge.interval.ms=15000"}
 
 // migration moves the clients of a real Kafka, the source, to the stage's nodes, the target.
@@ -68,7 +96,10 @@ type migration struct {
 	*stage
 	fail           context.CancelCauseFunc // ends the run when a client fails
 	old            *systems.Kafka
-	source, target *kadm.Client
+	from, to       *endpoint    // for the applications and the mirror
+	fromProperties bool         // the commands name the source with --from-config
+	commands       io.Writer    // the transcript of the guide's commands
+	source, target *kadm.Client // of super users
 	mirrors        *client.Client
 	topics         []string // of the source, with those of Streams
 
@@ -79,10 +110,17 @@ type migration struct {
 	producers, consumers *workers
 }
 
-func (m *migration) run(ctx context.Context) (err error) {
-	progress("  starting Kafka")
-	m.old = &systems.Kafka{Nodes: 3, Heap: sourceHeap, JavaOptions: sourceJavaOptions, Properties: sourceProperties}
-	if err := m.startKafka(ctx, m.old); err != nil {
+// run starts Kafka, and runs the steps.
+func (m *migration) run(ctx context.Context, steps ...func(context.Context) error) (err error) {
+	ctx, m.fail = context.WithCancelCause(ctx)
+	defer m.fail(nil)
+	m.history, m.producers, m.consumers = newHistory(), newWorkers(m.fail), newWorkers(m.fail)
+	commands, err := os.Create(filepath.Join(m.dir, "commands.log"))
+	if err != nil {
+		return err
+	}
+	m.commands, m.after = commands, append(m.after, commands.Close)
+	if err := m.startSource(ctx); err != nil {
 		return err
 	}
 	source, err := kgo.NewClient(patient(m.old.Seeds())...)
@@ -95,9 +133,7 @@ func (m *migration) run(ctx context.Context) (err error) {
 	}
 	defer m.mirrors.Close()
 	m.source, m.target = kadm.NewClient(source), kadm.NewClient(m.client)
-	err = inOrder(ctx, m.loadSource, m.startMirror, m.injectFaults, m.stopClients, m.promote, m.compareClusters,
-		m.loadTarget, m.checkClients)
-	err = errors.Join(err, context.Cause(ctx))
+	err = errors.Join(inOrder(ctx, steps...), context.Cause(ctx))
 	if err != nil {
 		m.fail(err) // a client may be in the middle of a step
 	}
@@ -106,18 +142,37 @@ func (m *migration) run(ctx context.Context) (err error) {
 	return err
 }
 
-// loadSource starts the clients on Kafka, and waits until all of them work and compaction has left gaps.
-func (m *migration) loadSource(ctx context.Context) error {
+func (m *migration) startSource(ctx context.Context) error {
+	progress("  starting Kafka")
+	m.from = newEndpoint(sourceName, m.dir, m.old.TLSSeeds())
+	m.to = newEndpoint(targetName, m.dir, m.cluster.BootstrapOf(secureListener))
+	m.old.Heap, m.old.JavaOptions, m.old.KeyStore = sourceHeap, sourceJavaOptions, m.from.file("keystore.jks")
+	m.old.Properties = sourceProperties + sourceSecurity + m.old.Properties
+	if err := m.from.createKeyStore(ctx, m.old.KeyStore); err != nil {
+		return err
+	}
+	if err := inOrder(ctx, m.from.createTrustStore, m.to.createTrustStore); err != nil {
+		return err
+	}
+	return m.startKafka(ctx, m.old)
+}
+
+func (m *migration) createSourceTopics(ctx context.Context) error {
 	for _, topic := range append([]string{linesTopic, countsTopic}, consumedTopics...) {
 		configs := map[string]map[string]string{compactedTopic: eagerCompaction}[topic]
-		if err := load.CreateTopic(ctx, m.old.Seeds(), topic, wordPartitions, 3, configs); err != nil {
+		if err := load.CreateTopic(ctx, m.old.Seeds(), topic, wordPartitions, m.old.Nodes, configs); err != nil {
 			return err
 		}
 	}
+	return nil
+}
+
+// loadSource starts the clients on Kafka, and waits until all of them work and compaction has left gaps.
+func (m *migration) loadSource(ctx context.Context) error {
 	if err := m.compile(ctx, "WordCount"); err != nil {
 		return err
 	}
-	if err := m.startClients(ctx, "kafka", m.old.Seeds(), m.source); err != nil {
+	if err := m.startClients(ctx, m.from, m.source); err != nil {
 		return err
 	}
 	err := m.until(ctx, upLimit, "every group to commit offsets", func(ctx context.Context) error { return committing(ctx, m.source) })
@@ -145,11 +200,15 @@ func (m *migration) loadSource(ctx context.Context) error {
 func isChangelog(topic string) bool { return strings.HasSuffix(topic, "-changelog") }
 
 // startClients starts all clients. Streams gets an empty state directory.
-func (m *migration) startClients(ctx context.Context, cluster string, seeds []string, admin *kadm.Client) (err error) {
-	progress("  starting the clients on %s", cluster)
-	name := "streams-" + cluster
-	command := m.java("WordCount", strings.Join(seeds, ","), filepath.Join(m.dir, name))
-	if m.streams, err = m.start(name, append(command, streamsConfigs...)...); err != nil {
+func (m *migration) startClients(ctx context.Context, e *endpoint, admin *kadm.Client) error {
+	progress("  starting the clients on %s", e.name)
+	login, err := e.shopOptions()
+	if err != nil {
+		return err
+	}
+	name := "streams-" + e.name
+	command := m.java("WordCount", strings.Join(e.seeds, ","), filepath.Join(m.dir, name))
+	if m.streams, err = m.start(name, slices.Concat(command, streamsConfigs, e.javaProperties(streamsUser))...); err != nil {
 		return err
 	}
 	err = m.until(ctx, upLimit, "Streams to join its group", func(ctx context.Context) error {
@@ -164,30 +223,10 @@ func (m *migration) startClients(ctx context.Context, cluster string, seeds []st
 		return err
 	}
 	m.producers, m.consumers = newWorkers(m.fail), newWorkers(m.fail)
-	return errors.Join(m.startProducers(ctx, m.producers, seeds), m.startConsumers(ctx, m.consumers, seeds))
-}
-
-// mirror runs a mirror command that needs the source.
-func (m *migration) mirror(ctx context.Context, verb string, args ...string) error {
-	return run(ctx, m.binary, m.mirrorArgs(m.old, verb, args...)...)
-}
-
-func (s *stage) mirrorArgs(from *systems.Kafka, verb string, args ...string) []string {
-	return append([]string{"-b", s.seeds, "mirror", verb, mirrorName, "--from-brokers", strings.Join(from.Seeds(), ",")}, args...)
-}
-
-func (m *migration) startMirror(ctx context.Context) error {
-	progress("  starting the mirror")
-	if err := m.mirror(ctx, "create"); err != nil {
+	if err := e.enforcesACLs(ctx); err != nil {
 		return err
 	}
-	return m.startCopier(ctx)
-}
-
-func (m *migration) startCopier(context.Context) (err error) {
-	command := append([]string{m.binary}, m.mirrorArgs(m.old, "run", "--interval", "1s")...)
-	m.copier, err = m.start(fmt.Sprint("copier-", m.kills), command...)
-	return err
+	return errors.Join(m.startProducers(ctx, m.producers, e.seeds, login), m.startConsumers(ctx, m.consumers, e.seeds, login))
 }
 
 // killCopier kills the copier at a random moment of its work.
@@ -237,9 +276,8 @@ func (m *migration) injectFaults(ctx context.Context) error {
 	if err := inOrder(ctx, restart, m.advances); err != nil {
 		return err
 	}
-	return m.until(ctx, workLimit, "the copier to commit group offsets", func(ctx context.Context) error {
-		return errors.Join(m.supervise(ctx), committing(ctx, m.target))
-	})
+	m.note("%d kills of the copier", m.kills)
+	return nil
 }
 
 // advances waits until every partition of the target has passed the source's present end, which takes every producer, Streams and
@@ -300,29 +338,9 @@ func (m *migration) stopClients(ctx context.Context) error {
 	return m.inTheMiddle(ctx)
 }
 
-// promote cuts over with the product's own checks, which wait until Kafka has aborted the transaction of Streams and expired its member.
-func (m *migration) promote(ctx context.Context) error {
-	progress("  promoting")
-	err := m.until(ctx, workLimit, "promote --dry-run", func(ctx context.Context) error {
-		client.Pause(ctx, 2*time.Second) // each attempt starts a process
-		return errors.Join(m.supervise(ctx), m.mirror(ctx, "promote", "--dry-run"))
-	})
-	if err != nil {
-		return err
-	}
-	if err := m.mirror(ctx, "verify"); err != nil {
-		return err
-	}
-	if err := m.mirror(ctx, "promote", "--settle", "2s"); err != nil {
-		return err
-	}
-	m.note("%d kills of the copier", m.kills)
-	return errors.Join(m.copier.Fault(), m.copier.Stop(syscall.SIGTERM, stopTimeout), m.copier.Err())
-}
-
-// loadTarget stops Kafka, runs the clients on Cordwood, and changes a commit rule under their load.
+// loadTarget runs the clients on Cordwood, and changes a commit rule under their load.
 func (m *migration) loadTarget(ctx context.Context) error {
-	if err := errors.Join(m.old.Stop(), m.startClients(ctx, "cordwood", m.cluster.Bootstrap(), m.target)); err != nil {
+	if err := m.startClients(ctx, m.to, m.target); err != nil {
 		return err
 	}
 	if err := m.producers.work(ctx, 2*abortEvery); err != nil {

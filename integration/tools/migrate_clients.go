@@ -19,8 +19,10 @@ const (
 	batchRecords = 5   // that a producer sends to each partition in a step
 	pollRecords  = 300 // most that a consumer takes in a step
 	abortEvery   = 3   // transactions
-	stepPause    = 250 * time.Millisecond
+	stepPause    = 500 * time.Millisecond
 )
+
+var transactionalIDs = []string{"first", "second"}
 
 var codecs = []kgo.CompressionCodec{kgo.GzipCompression(), kgo.SnappyCompression(), kgo.Lz4Compression(), kgo.ZstdCompression()}
 
@@ -96,9 +98,10 @@ func (ws *workers) close() {
 }
 
 // startProducers starts one producer for each topic and codec, and two whose transactions interleave.
-func (h *history) startProducers(ctx context.Context, ws *workers, seeds []string) (err error) {
+func (h *history) startProducers(ctx context.Context, ws *workers, seeds []string, login []kgo.Opt) (err error) {
 	start := func(topic string, opts ...kgo.Opt) {
-		c, failed := kgo.NewClient(patient(seeds, append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))...)...)
+		opts = append(opts, kgo.RecordPartitioner(kgo.ManualPartitioner()))
+		c, failed := kgo.NewClient(append(patient(seeds, opts...), login...)...)
 		if err = errors.Join(err, failed); failed == nil {
 			p := &producer{history: h, client: c, topic: topic}
 			ws.start(ctx, &worker{client: c, step: p.step}, batchRecords)
@@ -110,7 +113,7 @@ func (h *history) startProducers(ctx context.Context, ws *workers, seeds []strin
 	for _, codec := range codecs {
 		start(compressedTopic, kgo.ProducerBatchCompression(codec))
 	}
-	for _, id := range []string{"first", "second"} {
+	for _, id := range transactionalIDs {
 		start(transactionalTopic, kgo.TransactionalID(id), kgo.TransactionTimeout(2*workLimit))
 	}
 	return err
@@ -173,10 +176,11 @@ func newRecord(topic string, partition int32, serial int64) *kgo.Record {
 }
 
 // startConsumers starts the only member of each group. It commits after every poll, so it must get each record exactly once.
-func (h *history) startConsumers(ctx context.Context, ws *workers, seeds []string) error {
+func (h *history) startConsumers(ctx context.Context, ws *workers, seeds []string, login []kgo.Opt) error {
 	for _, topic := range consumedTopics {
-		c, err := kgo.NewClient(patient(seeds, kgo.ConsumerGroup(topic), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(),
-			kgo.BlockRebalanceOnPoll(), kgo.SessionTimeout(workLimit), kgo.FetchIsolationLevel(kgo.ReadCommitted()))...)
+		opts := patient(seeds, kgo.ConsumerGroup(topic), kgo.ConsumeTopics(topic), kgo.DisableAutoCommit(),
+			kgo.BlockRebalanceOnPoll(), kgo.SessionTimeout(workLimit), kgo.FetchIsolationLevel(kgo.ReadCommitted()))
+		c, err := kgo.NewClient(append(opts, login...)...)
 		if err != nil {
 			return err
 		}

@@ -142,12 +142,16 @@ func (b *mirrorBench) run(ctx context.Context, s *stage) (err error) {
 	return nil
 }
 
+func (b *mirrorBench) mirrorArgs(verb string, args ...string) []string {
+	return append([]string{"-b", b.seeds, "mirror", verb, mirrorName, "--from-brokers", strings.Join(b.old.Seeds(), ",")}, args...)
+}
+
 // startCopiers leaves the copiers paused, with all replicas of their topics in sync.
 func (b *mirrorBench) startCopiers(ctx context.Context) error {
-	if err := run(ctx, b.binary, b.mirrorArgs(b.old, "create", "--topics", mirrorTopic, "-r", strconv.Itoa(b.replicas))...); err != nil {
+	if err := run(ctx, b.binary, b.mirrorArgs("create", "--topics", mirrorTopic, "-r", strconv.Itoa(b.replicas))...); err != nil {
 		return err
 	}
-	if err := b.startCopier(ctx, "copier", mirrorTopic, append([]string{b.binary}, b.mirrorArgs(b.old, "run")...)); err != nil || b.alone {
+	if err := b.startCopier(ctx, "copier", mirrorTopic, append([]string{b.binary}, b.mirrorArgs("run")...)); err != nil || b.alone {
 		return err
 	}
 	file := filepath.Join(b.dir, "mm2.properties")

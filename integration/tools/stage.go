@@ -39,14 +39,20 @@ type stage struct {
 const nodeSettings = `storage: { compaction_interval: 500ms }
 groups: { initial_rebalance_delay: 500ms }`
 
-// newStage starts the nodes. close must follow, also after an error.
-func newStage(ctx context.Context, binary, dir string) (*stage, error) {
+// newStage starts the nodes. adjust may be nil. close must follow, also after an error.
+func newStage(ctx context.Context, binary, dir string, adjust func(*harness.Options) error) (*stage, error) {
 	s := &stage{dir: dir, binary: binary}
 	if err := os.MkdirAll(dir, 0o755); err != nil {
 		return s, err
 	}
+	nodes := harness.Options{Binary: binary, Nodes: 3, Dir: dir, Settings: nodeSettings, Production: true}
+	if adjust != nil {
+		if err := adjust(&nodes); err != nil {
+			return s, err
+		}
+	}
 	var err error
-	s.cluster, err = harness.New(harness.Options{Binary: binary, Nodes: 3, Dir: dir, Settings: nodeSettings, Production: true})
+	s.cluster, err = harness.New(nodes)
 	if err != nil {
 		return s, err
 	}

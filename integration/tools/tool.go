@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"path/filepath"
 	"time"
+
+	"cordwood/integration/harness"
 )
 
 // tool is a program of Kafka's ecosystem, with one use that shows whether it works with Cordwood.
@@ -19,7 +21,9 @@ type tool struct {
 	once           string   // setting with which it processes each record exactly once; empty: it cannot, or not reliably with Kafka either
 	eos            bool     // run with that setting, and require exact results
 	played         bool     // the program is not in any registry: its requests are sent by this one
-	run            func(ctx context.Context, s *stage) error
+
+	nodes func(*harness.Options) error // changes the options of the nodes; may be nil
+	run   func(ctx context.Context, s *stage) error
 }
 
 // tools are all rows of the table.
@@ -42,7 +46,7 @@ func (t tool) id() string {
 }
 
 // toolTimeout bounds one program, with its download.
-const toolTimeout = 20 * time.Minute
+const toolTimeout = 30 * time.Minute
 
 // row is the result of one program.
 type row struct {
@@ -63,7 +67,7 @@ func (t tool) do(ctx context.Context, opt options, dir string) (r row) {
 		return r
 	}
 	began := time.Now()
-	s, err := newStage(ctx, opt.binary, filepath.Join(dir, t.id()))
+	s, err := newStage(ctx, opt.binary, filepath.Join(dir, t.id()), t.nodes)
 	s.installed, s.kafka, s.sources = installed, opt.kafka, opt.sources
 	s.eos = t.eos
 	if err == nil {
