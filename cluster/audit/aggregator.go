@@ -11,6 +11,9 @@ const (
 	// Limits on distinct events. Beyond them events share one record, so a client that enumerates names cannot flood the log.
 	maxKeysPerAddress = 100
 	maxKeys           = 2000
+	// maxChanges is how many changes of a key are written in full before it is aggregated. An operator's few resets of a group differ
+	// only in their offsets, as do the endless commits of a consumer without a group protocol.
+	maxChanges = 10
 )
 
 // others replaces the fields of events beyond the limits.
@@ -31,6 +34,7 @@ type eventKey struct {
 type aggregate struct {
 	last       dialect.AuditRecord // latest suppressed event
 	suppressed int
+	changes    int       // written in full
 	until      time.Time // end of the current interval
 }
 
@@ -51,8 +55,13 @@ func (t *aggregator) add(r *dialect.AuditRecord, now time.Time) bool {
 		c = t.byKey[keyOf(r)]
 	}
 	if c == nil {
-		t.byKey[keyOf(r)] = &aggregate{until: now.Add(aggregateInterval)}
+		t.byKey[keyOf(r)] = &aggregate{until: now.Add(aggregateInterval), changes: 1}
 		t.addresses[r.Address]++
+		return true
+	}
+	isChange := r.Outcome == dialect.AuditDone && len(r.After) > 0
+	if isChange && c.changes < maxChanges {
+		c.changes++
 		return true
 	}
 	c.last, c.suppressed = *r, c.suppressed+1

@@ -151,6 +151,24 @@ func TestEqualRefusalsAreCounted(t *testing.T) {
 	})
 }
 
+func TestOnlyEndlessOffsetCommitsAreAggregated(t *testing.T) {
+	synctest.Test(t, func(t *testing.T) {
+		f := &fakeTopic{}
+		r, _, stop := running(t, f)
+		defer stop()
+		for offset := range 30 {
+			r.Note(dialect.AuditRecord{API: "OffsetCommit", Outcome: dialect.AuditDone, Often: true,
+				After: map[string]string{"t/0": fmt.Sprint(offset)}})
+		}
+		pass(time.Minute + time.Second)
+		var written []string
+		for _, line := range f.written() {
+			written = append(written, fmt.Sprint(line.After["t/0"], "x", line.Count))
+		}
+		require.Equal(t, []string{"0x0", "1x0", "2x0", "3x0", "4x0", "5x0", "6x0", "7x0", "8x0", "9x0", "29x20"}, written)
+	})
+}
+
 func TestClientThatRequestsManyNamesCannotFillTheTopic(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fakeTopic{}

@@ -209,7 +209,7 @@ func newOffsets(ctx context.Context, c *client.Client, topic string, from map[in
 		if from[p] < 0 {
 			return nil, usage(fmt.Sprintf("--shift-by: group %s has committed nothing in %s/%d; use --to", o.group, topic, p))
 		}
-		out[p] = min(max(from[p]+o.shiftBy, starts[p]), ends[p])
+		out[p] = from[p] + min(max(o.shiftBy, starts[p]-from[p]), ends[p]-from[p]) // in this order it cannot overflow
 	}
 	return out, nil
 }

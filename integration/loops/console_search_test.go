@@ -112,6 +112,12 @@ func TestConsoleSearch(t *testing.T) {
 		require.ElementsMatch(t, ranged.want, user.search(t, at, "orders", ranged.query).values(), ranged.query)
 	}
 
+	c.CreateUnreplicated("skewed", 1)
+	produceEach(t, c.ManualClient(), 3, func(i int) *kgo.Record {
+		return &kgo.Record{Topic: "skewed", Value: []byte(value(i)), Timestamp: time.UnixMilli(began + []int64{0, 5000, 10}[i])}
+	})
+	require.Equal(t, []string{value(0), value(2)}, user.search(t, at, "skewed", object{"toTime": began + 100}).values())
+
 	var page console.Records
 	user.must(t, at, "GET", "/v1/topics/orders/records?at=0&limit=100&q=FAILED", nil, &page)
 	require.EqualValues(t, 36_000-600, page.Unread, "one page says what it leaves out")

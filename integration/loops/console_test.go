@@ -114,6 +114,13 @@ audit: { enabled: true }`
 	bobsQuota := object{"entity": object{"user": "bob"}, "set": object{"producer_byte_rate": 1 << 20}}
 	logLevel := object{"name": "log.level", "value": "debug"}
 	c.CommitOffset("billing", "orders", 1)
+	c.CommitOffset("hidden", "orders", 1)
+	var groups console.Groups
+	e2e.Await(t, e2e.LongWait, "carol sees her group", func() error {
+		return e2e.Check(carol.request(t, at, "GET", "/v1/groups", nil, &groups) == http.StatusOK && len(groups.Groups) == 1, groups)
+	})
+	require.Equal(t, "billing", groups.Groups[0].Name)
+	require.Contains(t, groups.Missing, "1 group: left out, because you may not describe them")
 	for _, refused := range []struct {
 		who          consoleClient
 		method, path string

@@ -3,8 +3,12 @@ package console
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
 	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/transport/client"
 )
@@ -79,13 +83,45 @@ func (a *session) allGroups(ctx context.Context) (groupList, error) {
 				names = append(names, g.Name)
 			}
 		}
-		out.more, out.missing = max(0, len(names)-groupsMax), missing.list()
-		if len(names) > 0 {
-			out.groups, err = a.client.DescribeGroups(ctx, names[:min(len(names), groupsMax)]...)
-		}
+		out.more = max(0, len(names)-groupsMax)
+		out.groups, err = a.describeAllowed(ctx, names[:min(len(names), groupsMax)], &missing)
+		out.missing = missing.list()
 		return out, err
 	})
 }
+
+// describeAllowed describes those of the groups that the user may describe. Describe on the cluster lists the others too.
+func (a *session) describeAllowed(ctx context.Context, names []string, missing *gaps) ([]client.Group, error) {
+	if len(names) == 0 {
+		return nil, nil
+	}
+	groups, err := a.client.DescribeGroups(ctx, names...)
+	if !errors.Is(err, kerr.GroupAuthorizationFailed) {
+		return groups, err
+	}
+	req := &kmsg.DescribeGroupsRequest{Groups: names}
+	var allowed []string
+	for _, shard := range a.client.RequestSharded(ctx, req) { // a group whose coordinator cannot be looked up is a shard with an error
+		switch resp, responded := shard.Resp.(*kmsg.DescribeGroupsResponse); {
+		case errors.Is(shard.Err, kerr.GroupAuthorizationFailed):
+		case shard.Err != nil || !responded:
+			return nil, shard.Err
+		default:
+			for _, g := range resp.Groups {
+				if g.ErrorCode != kerr.GroupAuthorizationFailed.Code {
+					allowed = append(allowed, g.Group)
+				}
+			}
+		}
+	}
+	missing.add(client.Gap{What: plural(len(names)-len(allowed), "group"), Err: errNoGroupACL})
+	if len(allowed) == 0 {
+		return nil, nil
+	}
+	return a.client.DescribeGroups(ctx, allowed...)
+}
+
+var errNoGroupACL = errors.New("left out, because you may not describe them")
 
 // blockedPartitions returns the partitions in which a transaction has been open for over a minute.
 func (a *session) blockedPartitions(ctx context.Context) (map[client.TopicPartition]bool, error) {

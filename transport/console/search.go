@@ -30,8 +30,8 @@ type searchRequest struct {
 	Partition  *int32         `json:"partition"`  // null: all
 	FromOffset *int64         `json:"fromOffset"` // all four bounds are inclusive and optional
 	ToOffset   *int64         `json:"toOffset"`
-	FromTime   *int64         `json:"fromTime"`  // milliseconds since 1970
-	ToTime     *int64         `json:"toTime"`    // each partition is read up to its first later record
+	FromTime   *int64         `json:"fromTime"` // milliseconds since 1970
+	ToTime     *int64         `json:"toTime"`
 	Committed  bool           `json:"committed"` // leave out aborted and open transactions
 	Limit      int            `json:"limit"`
 	Whole      bool           `json:"whole"` // truncate nothing, and include the raw bytes
@@ -163,7 +163,8 @@ func (s *searchSource) cursorOf(ctx context.Context, req *searchRequest) (*searc
 	return req.Cursor, nil
 }
 
-// plan resolves the bounds to offsets. Records produced later are not searched, so every search ends.
+// plan resolves the bounds to offsets. Records produced later are not searched, so every search ends. ToTime gives no offset: a
+// record in the range may follow any number of later ones.
 func (s *searchSource) plan(ctx context.Context, topicID string, req *searchRequest) (*search.Cursor, error) {
 	partitions, err := choosePartitions(s.leaders, s.topic, req.Partition)
 	if err != nil {
@@ -173,14 +174,10 @@ func (s *searchSource) plan(ctx context.Context, topicID string, req *searchRequ
 	if req.FromTime != nil {
 		from = *req.FromTime
 	}
-	to := client.End
-	if req.ToTime != nil {
-		to = *req.ToTime + 1
-	}
 	offsets := map[int64]map[int32]int64{}
 	// Each request waits for the leaders that do not respond, so they are asked at most once.
 	reachable := slices.DeleteFunc(slices.Clone(partitions), func(p int32) bool { return s.leaders.Nodes[p] < 0 })
-	for _, at := range []int64{client.End, from, to} {
+	for _, at := range []int64{client.End, from} {
 		if offsets[at] != nil || len(reachable) == 0 {
 			continue
 		}
@@ -191,18 +188,14 @@ func (s *searchSource) plan(ctx context.Context, topicID string, req *searchRequ
 	}
 	cursor := &search.Cursor{TopicID: topicID, Skipped: []string{}}
 	for _, p := range partitions {
-		logEnd, logEndKnown := offsets[client.End][p]
+		end, endKnown := offsets[client.End][p]
 		next, nextKnown := offsets[from][p]
-		end, endKnown := offsets[to][p]
-		if !logEndKnown || !nextKnown || !endKnown {
+		if !nextKnown || !endKnown {
 			cursor.Skip("partition %d is not searched: it has no reachable leader", p)
 			continue
 		}
 		if next < 0 { // no record is that recent
 			continue
-		}
-		if end < 0 || end > logEnd {
-			end = logEnd
 		}
 		if req.FromOffset != nil {
 			next = max(next, *req.FromOffset)

@@ -145,6 +145,9 @@ func serveTopic(q *apiRequest) (any, error) {
 	if errors.Is(err, kerr.InvalidTopicException) {
 		return nil, &client.NoTopicError{Topic: q.param("topic")} // no topic can have such a name
 	}
+	if errors.Is(err, kerr.TopicAuthorizationFailed) {
+		return nil, fmt.Errorf("%w; this page needs Describe and DescribeConfigs on the topic", err)
+	}
 	if err != nil {
 		return nil, err
 	}

@@ -254,7 +254,7 @@ function searchView(box, topicInfo, query) {
 		h('div', { class: 'tools outcome' }, previousButton, nextButton, pageNumber),
 	);
 	if (query.toTime)
-		box.append(h('p', { class: 'quiet small' }, 'Each partition is searched up to its first record after the end time. If timestamps are out of order, widen the range.'));
+		box.append(h('p', { class: 'quiet small' }, 'Timestamps can be out of order, so each partition is searched to its end.'));
 	search();
 	return () => running?.abort();
 }
