@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"slices"
+	"strings"
 	"time"
 
 	"cordwood/fsm/metadata"
@@ -146,7 +147,8 @@ func byTopic(updates []metadata.MirrorTopicUpdate) (merged []metadata.MirrorTopi
 // problemTexts returns a bounded, sorted list.
 func problemTexts(problems []error) (texts []string) {
 	for _, err := range problems {
-		texts = append(texts, fmt.Sprintf("%.*s", maxProblemBytes, err.Error()))
+		line := strings.ReplaceAll(err.Error(), "\n", "; ") // errors.Join separates by newlines
+		texts = append(texts, fmt.Sprintf("%.*s", maxProblemBytes, line))
 	}
 	if texts = slices.Compact(slices.Sorted(slices.Values(texts))); len(texts) > maxProblems {
 		texts = append(texts[:maxProblems], fmt.Sprintf("and %d more", len(texts)-maxProblems))
