@@ -8,7 +8,7 @@ type Cursor struct {
 	Ranges  []Range `json:"ranges"`  // what is left, in the order in which it will be read
 	Total   int64   `json:"total"`   // offsets in all ranges when the search began
 	Records int64   `json:"records"` // examined so far; fewer than offsets after compaction and transactions
-	// Skipped describes the first records that were left out for good. If there are any, the result is partial.
+	// Skipped describes the first records that were left out permanently. If there are any, the result is partial.
 	Skipped []string `json:"skipped"`
 }
 
