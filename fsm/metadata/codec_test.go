@@ -201,6 +201,8 @@ func samples(level int32) []Command {
 			&UpdateMirror{Name: "m", Epoch: 17, Time: 4000, Topics: []MirrorTopicUpdate{{ID: record.TopicID{1}, Source: "a", Compare: true}}})
 	case TransactionsLevel:
 		return nil
+	case TieringLevel:
+		return nil
 	case OperationsLevel:
 		return append([]Command{
 			&AlterBrokerConfigs{Brokers: []BrokerConfigChange{
@@ -210,6 +212,8 @@ func samples(level int32) []Command {
 		}, operationSamples()...)
 	case ImportLevel:
 		return append(importSamples(), mirrorSamples()...)
+	case ShareGroupsLevel:
+		return nil
 	case MembershipLevel:
 		return []Command{&BanDirectories{Bans: []DirectoryBan{{DirectoryID: "d", Voter: true}, {DirectoryID: "e"}}}}
 	}

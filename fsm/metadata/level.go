@@ -41,6 +41,12 @@ const ImportLevel int32 = 11
 // holds and comparisons of mirrored topics.
 const PartialFailureLevel int32 = 12
 
+// TieringLevel adds tiered storage.
+const TieringLevel int32 = 13
+
+// ShareGroupsLevel adds share groups.
+const ShareGroupsLevel int32 = 14
+
 // NeedsLevel is the lowest finalised metadata level at which a command may be proposed: a node of a lower one could not apply it.
 func NeedsLevel(cmd Command) int32 {
 	need := MinLevel
