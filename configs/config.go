@@ -17,6 +17,7 @@ type Config struct {
 	Gossip              Gossip              `key:"gossip"`
 	HTTP                HTTP                `key:"http"`
 	Storage             Storage             `key:"storage"`
+	Tier                Tier                `key:"tier"`
 	Topics              Topics              `key:"topics"`
 	Replication         Replication         `key:"replication"`
 	Groups              Groups              `key:"groups"`
@@ -163,6 +164,30 @@ type Storage struct {
 	DiskStop               ByteSize `key:"disk_stop" default:"1GiB" unit:"size"`
 	ReserveFile            ByteSize `key:"reserve_file" default:"64MiB" unit:"size"`
 	ProducerIDExpiration   Duration `key:"producer_id_expiration" default:"1d" unit:"duration"`
+}
+
+// Tier is the object store of tiered topics.
+type Tier struct {
+	URL        string   `key:"url" default:"" unit:"URL or directory"`
+	Timeout    Duration `key:"timeout" default:"30s" unit:"duration"`
+	CacheBytes ByteSize `key:"cache_bytes" default:"64MiB" unit:"size"`
+	UploadRate ByteSize `key:"upload_rate" default:"0" unit:"size"`
+	S3         TierS3   `key:"s3"`
+}
+
+// On reports whether the node has an object store.
+func (t Tier) On() bool { return t.URL != "" }
+
+// TierS3 says where the S3 service is and how to authenticate.
+type TierS3 struct {
+	Endpoint        string `key:"endpoint" default:"" unit:"URL"`
+	Region          string `key:"region" default:""`
+	CAFile          string `key:"ca_file" default:"" unit:"path"`
+	Auth            string `key:"auth" default:"static" choices:"static web-identity instance-role"`
+	CredentialsFile string `key:"credentials_file" default:"" unit:"path"`
+	Addressing      string `key:"addressing" default:"auto" choices:"auto path virtual-host"`
+	Encryption      string `key:"encryption" default:"" choices:"AES256 aws:kms"`
+	KMSKey          string `key:"kms_key" default:""`
 }
 
 // Topics are the defaults for topics.

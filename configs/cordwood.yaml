@@ -202,6 +202,35 @@ storage:
   # the producers' delivery.timeout.ms, and the same on every node.
   producer_id_expiration: 1d
 
+# Tiered storage: the object store of topics with remote.storage.enable. Every node needs the same store.
+tier:
+  # s3://bucket/prefix, or the absolute path of an existing directory that all nodes share. Empty: no topic can be tiered.
+  url: ""
+  # How long a request to the store may make no progress. At least 1s.
+  timeout: 30s
+  # Memory of this node for records that were read from the store. At least 4MiB.
+  cache_bytes: 64MiB
+  # Bytes per second that this node uploads, at least 1MiB. 0: no limit.
+  upload_rate: 0
+  # The S3 service, for an s3:// URL.
+  s3:
+    # URL of the service. Empty: AWS_ENDPOINT_URL_S3.
+    endpoint: ""
+    # Region of the bucket. Empty: AWS_REGION, or the service is asked.
+    region: ""
+    # PEM file with the CA of the service. Empty: AWS_CA_BUNDLE, or the public root CAs.
+    ca_file: ""
+    # Source of the credentials: static, web-identity or instance-role.
+    auth: static
+    # AWS credentials file, for static. Empty: AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY.
+    credentials_file: ""
+    # Where a request names the bucket: auto, path or virtual-host.
+    addressing: auto
+    # Server-side encryption: AES256 or aws:kms. Empty: that of the bucket.
+    encryption: ""
+    # Id of the key for aws:kms. Empty: that of the service.
+    kms_key: ""
+
 # Topic defaults. Use the same values on every node. Those for new topics are taken from the controller and do not affect existing
 # topics.
 topics:

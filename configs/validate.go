@@ -36,6 +36,7 @@ func validate(cfg *Config, src *Sources) ValidationErrors {
 	c.addresses()
 	c.raft()
 	c.storage()
+	c.tier()
 	c.topics()
 	c.topicConfigs()
 	c.declaredTopics()

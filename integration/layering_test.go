@@ -25,6 +25,7 @@ var rules = []rule{
 	{"logstore/vfs", "", "it is the only way to a disk, for every other package"},
 	{"logstore/record", "", "logs, replicas, handlers and connections share its types, so it must depend on none of them"},
 	{"logstore/machine", "logstore/vfs", "it measures what a disk can do for a log, without one"},
+	{"logstore/store", "", "it stores objects without interpreting them"},
 	{"logstore", "logstore/record logstore/vfs fsm/clock", "a log stores bytes and does not know what a broker is"},
 
 	{"fsm/access", "", pure},
@@ -82,19 +83,18 @@ var rules = []rule{
 
 	{"cmd/cordwood/internal/kfaketest", "", "it only wraps a listener"},
 	{"cmd/cordwood/internal/kafkafile", "fsm/access logstore/record", "it only decodes files"},
-	{"cmd/cordwood/internal/store", "", "it stores objects without interpreting them"},
 	{"cmd/cordwood/internal/kafkascript", "transport/client", "it translates command lines, and leaves connecting to its caller"},
 	{"cmd/cordwood/internal/logcopy", "transport/client transport/dialect fsm/access fsm/metadata fsm/partition logstore/record",
 		"it copies between clusters as a client, and does not know what a backup or a mirror is"},
 	{"cmd/cordwood/internal/mirror", "cmd/cordwood/internal/logcopy transport/client fsm/access fsm/metadata logstore/record",
 		"the copier is a client of both clusters"},
-	{"cmd/cordwood/internal/backup", "cmd/cordwood/internal/ transport/client fsm/access fsm/metadata logstore/record",
+	{"cmd/cordwood/internal/backup", "cmd/cordwood/internal/ transport/client fsm/access fsm/metadata logstore/record logstore/store",
 		"it reads and writes clusters as a client"},
 	{"cmd/cordwood/internal/scenarios", "integration/harness integration/torture/nemesis transport/client fsm/metadata",
 		"it measures a cluster from outside, like any client"},
 	{"cmd/", "cmd/cordwood/internal/ " +
 		"configs cluster/broker transport/certs transport/client fsm/access fsm/metadata fsm/promise logstore/machine logstore/record " +
-		"logstore/vfs " +
+		"logstore/store logstore/vfs " +
 		"integration/dev integration/harness integration/lab integration/torture/",
 		"commands start things and print answers, and use only those parts of integration that ship with the binary"},
 	{"integration/harness", "logstore/vfs", "it ships with the binary, and knows a node only as a process"},
@@ -129,7 +129,7 @@ var only = map[string][]string{
 	"github.com/hashicorp/memberlist":     {"cluster/membership"},
 	"github.com/spf13/viper":              {"configs"},
 	"github.com/minio/crc64nvme":          {"cmd/cordwood/internal/backup"},
-	"github.com/minio/minio-go/v7":        {"cmd/cordwood/internal/store"},
+	"github.com/minio/minio-go/v7":        {"logstore/store"},
 }
 
 const module = "cordwood"

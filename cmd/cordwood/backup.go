@@ -13,8 +13,8 @@ import (
 
 	"cordwood/cmd/cordwood/internal/backup"
 	"cordwood/cmd/cordwood/internal/logcopy"
-	"cordwood/cmd/cordwood/internal/store"
 	"cordwood/fsm/metadata"
+	"cordwood/logstore/store"
 )
 
 const incompletePrefix = "not a complete backup (running, interrupted, partly pruned, or its manifest is lost): "

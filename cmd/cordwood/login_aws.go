@@ -8,7 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/sasl/aws"
 
-	"cordwood/cmd/cordwood/internal/store"
+	"cordwood/logstore/store"
 )
 
 // awsKeys returns the source of the keys for AWS_MSK_IAM. It renews temporary ones.

@@ -11,8 +11,8 @@ import (
 	"time"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
-	"cordwood/cmd/cordwood/internal/store"
 	"cordwood/logstore/record"
+	"cordwood/logstore/store"
 )
 
 // A checkpoint is a manifest of what a run of Create has uploaded so far, under a key that no reader of backups looks at. A later run

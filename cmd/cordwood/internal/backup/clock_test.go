@@ -7,7 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"cordwood/cmd/cordwood/internal/store"
+	"cordwood/logstore/store"
 )
 
 const month = 30 * 24 * time.Hour

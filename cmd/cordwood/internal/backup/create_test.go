@@ -18,7 +18,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
-	"cordwood/cmd/cordwood/internal/store"
+	"cordwood/logstore/store"
 	"cordwood/transport/client"
 )
 

@@ -4,7 +4,7 @@ import (
 	"time"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
-	"cordwood/cmd/cordwood/internal/store"
+	"cordwood/logstore/store"
 )
 
 // Job is what the long operations share.

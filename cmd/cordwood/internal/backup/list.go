@@ -11,7 +11,7 @@ import (
 	"strings"
 	"time"
 
-	"cordwood/cmd/cordwood/internal/store"
+	"cordwood/logstore/store"
 )
 
 // Summary describes one backup.

@@ -22,10 +22,10 @@ import (
 	"time"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
-	"cordwood/cmd/cordwood/internal/store"
 	"cordwood/fsm/access"
 	"cordwood/fsm/metadata"
 	"cordwood/logstore/record"
+	"cordwood/logstore/store"
 )
 
 // format is the version of manifests and objects that this binary writes.

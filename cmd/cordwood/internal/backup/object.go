@@ -12,8 +12,8 @@ import (
 	"github.com/minio/crc64nvme"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
-	"cordwood/cmd/cordwood/internal/store"
 	"cordwood/logstore/record"
+	"cordwood/logstore/store"
 )
 
 const footerMagic = "cordwood"

@@ -10,7 +10,7 @@ import (
 	"time"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
-	"cordwood/cmd/cordwood/internal/store"
+	"cordwood/logstore/store"
 )
 
 const concurrentDeletes = 8

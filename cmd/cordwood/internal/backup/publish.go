@@ -7,7 +7,7 @@ import (
 	"slices"
 	"time"
 
-	"cordwood/cmd/cordwood/internal/store"
+	"cordwood/logstore/store"
 )
 
 // cleanupTimeout bounds the checkpoint or the removal of a failed backup, which also run after an interrupt.

@@ -16,7 +16,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cordwood/cmd/cordwood/internal/store"
+	"cordwood/logstore/store"
 	"cordwood/transport/client"
 )
 

@@ -13,7 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kversion"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
-	"cordwood/cmd/cordwood/internal/store"
+	"cordwood/logstore/store"
 )
 
 // The fake cleaner removes a tombstone at once, but the source claims to keep it for a day, as Kafka before 3.1 does.

@@ -10,7 +10,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cordwood/cmd/cordwood/internal/store"
+	"cordwood/logstore/store"
 )
 
 func TestSmallPartitionsShareAnObject(t *testing.T) {

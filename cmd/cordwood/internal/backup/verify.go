@@ -10,8 +10,8 @@ import (
 	"sync"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
-	"cordwood/cmd/cordwood/internal/store"
 	"cordwood/logstore/record"
+	"cordwood/logstore/store"
 )
 
 // Verified is the result of Verify.

@@ -12,9 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
-	"cordwood/cmd/cordwood/internal/store"
 	"cordwood/fsm/access"
 	"cordwood/logstore/record"
+	"cordwood/logstore/store"
 )
 
 // memory serves the objects of a store from memory, where a test can change them cheaply.

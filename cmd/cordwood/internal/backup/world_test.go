@@ -17,8 +17,8 @@ import (
 
 	"cordwood/cmd/cordwood/internal/kfaketest"
 	"cordwood/cmd/cordwood/internal/logcopy"
-	"cordwood/cmd/cordwood/internal/store"
 	"cordwood/logstore/record"
+	"cordwood/logstore/store"
 	"cordwood/transport/client"
 )
 

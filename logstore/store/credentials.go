@@ -39,7 +39,7 @@ func (o *S3Options) AWSKeys() (func() (credentials.Value, error), error) {
 func (o *S3Options) credentials(transport http.RoundTripper) (*credentials.Credentials, error) {
 	auth := cmp.Or(o.Auth, AuthStatic)
 	if auth != AuthStatic && o.CredentialsFile != "" {
-		return nil, errors.New("--s3-credentials needs --s3-auth static")
+		return nil, fmt.Errorf("%s needs %s static", o.name("credentials"), o.name("auth"))
 	}
 	switch auth {
 	case AuthStatic:
@@ -50,13 +50,13 @@ func (o *S3Options) credentials(transport http.RoundTripper) (*credentials.Crede
 		return o.webIdentity(&http.Client{Transport: transport})
 	case AuthInstanceRole:
 		if o.Getenv("AWS_WEB_IDENTITY_TOKEN_FILE") != "" { // the library would prefer it
-			return nil, errors.New("AWS_WEB_IDENTITY_TOKEN_FILE is set: unset it, or choose --s3-auth web-identity")
+			return nil, fmt.Errorf("AWS_WEB_IDENTITY_TOKEN_FILE is set: unset it, or choose %s web-identity", o.name("auth"))
 		}
 		return credentials.New(&credentials.IAM{
 			Client: &http.Client{Transport: transport}, Endpoint: o.Getenv("AWS_EC2_METADATA_SERVICE_ENDPOINT"),
 		}), nil
 	}
-	return nil, fmt.Errorf("--s3-auth must be %s, %s or %s", AuthStatic, AuthWebIdentity, AuthInstanceRole)
+	return nil, fmt.Errorf("%s must be %s, %s or %s", o.name("auth"), AuthStatic, AuthWebIdentity, AuthInstanceRole)
 }
 
 // staticProvider reads the keys again whenever they are marked as expired.
@@ -83,7 +83,8 @@ func (o *S3Options) staticKeys() (staticKeys, error) {
 	}
 	if file == "" {
 		if keys.id == "" || keys.secret == "" {
-			return keys, fmt.Errorf("%w: pass --s3-credentials FILE, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY", ErrNoCredentials)
+			return keys, fmt.Errorf("%w: name a file with %s, or set AWS_ACCESS_KEY_ID and AWS_SECRET_ACCESS_KEY",
+				ErrNoCredentials, o.name("credentials"))
 		}
 		return keys, nil
 	}

@@ -68,7 +68,8 @@ func (t *watchedTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 	w := watchdogOf(req.Context())
 	if req.Body != nil && req.Body != http.NoBody {
 		req = req.Clone(req.Context())
-		req.Body = watchedBody{watchedReader{req.Body, w}, req.Body}
+		pace, _ := req.Context().Value(paceKey{}).(Pace)
+		req.Body = watchedBody{watchedReader{paced(req.Context(), req.Body, pace), w}, req.Body}
 	}
 	resp, err := t.RoundTripper.RoundTrip(req)
 	if err != nil {

@@ -84,3 +84,15 @@ func (r watchedReader) Read(p []byte) (int, error) {
 	r.watchdog.advance(n)
 	return n, err
 }
+
+// watchedReaderAt reports what is read to a watchdog.
+type watchedReaderAt struct {
+	io.ReaderAt
+	watchdog *watchdog
+}
+
+func (r watchedReaderAt) ReadAt(p []byte, offset int64) (int, error) {
+	n, err := r.ReaderAt.ReadAt(p, offset)
+	r.watchdog.advance(n)
+	return n, err
+}

@@ -27,7 +27,7 @@ func (s *s3) explain(err error) error {
 	case errors.As(err, &response):
 		return s.explainResponse(response)
 	case errors.As(err, new(*tls.CertificateVerificationError)):
-		return fmt.Errorf("%w: check --s3-endpoint and --s3-ca", err)
+		return fmt.Errorf("%w: check %s and %s", err, s.options.name("endpoint"), s.options.name("ca"))
 	case errors.As(err, new(net.Error)), errors.Is(err, io.ErrUnexpectedEOF), errors.Is(err, io.EOF):
 		return fmt.Errorf("%w: %w", ErrUnavailable, err)
 	}

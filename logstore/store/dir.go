@@ -4,6 +4,7 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
+	"fmt"
 	"io"
 	"io/fs"
 	"os"
@@ -11,7 +12,7 @@ import (
 	"syscall"
 )
 
-// Backups hold clients' records, so only their owner may read them.
+// Objects hold clients' records, so only their owner may read them.
 const (
 	dirMode  fs.FileMode = 0o700
 	fileMode fs.FileMode = 0o600
@@ -21,6 +22,7 @@ const (
 type dir struct {
 	path   string
 	create bool
+	pace   Pace
 }
 
 func (d dir) with(f func(*os.Root) error) error {
@@ -65,6 +67,49 @@ func makeDir(root *os.Root, name string) error {
 }
 
 func (d dir) Put(ctx context.Context, key string, parts ...[]byte) error {
+	return d.write(key, func(f *os.File) error {
+		for _, part := range parts {
+			if _, err := f.Write(part); err != nil {
+				return err
+			}
+			watchdogOf(ctx).advance(len(part))
+		}
+		return nil
+	})
+}
+
+// syncStep bounds the data of one fsync, during which the watchdog sees no progress.
+const syncStep = 64 << 20
+
+func (d dir) PutFrom(ctx context.Context, key string, source io.ReaderAt, size int64) error {
+	return d.write(key, func(f *os.File) error {
+		r := paced(ctx, io.NewSectionReader(source, 0, size), d.pace)
+		buffer := make([]byte, min(size, progressStep))
+		for written := int64(0); written < size; {
+			if err := ctx.Err(); err != nil {
+				return err
+			}
+			chunk := buffer[:min(size-written, progressStep)]
+			if _, err := io.ReadFull(watchedReader{r, watchdogOf(ctx)}, chunk); err != nil {
+				return fmt.Errorf("read the source after %d of %d bytes: %w", written, size, err)
+			}
+			if _, err := f.Write(chunk); err != nil {
+				return err
+			}
+			written += int64(len(chunk))
+			if written%syncStep != 0 {
+				continue
+			}
+			if err := f.Sync(); err != nil {
+				return err
+			}
+		}
+		return nil
+	})
+}
+
+// write lets fill write a temporary file, and then gives that the name key.
+func (d dir) write(key string, fill func(*os.File) error) error {
 	return d.with(func(root *os.Root) error {
 		if err := makeDir(root, path.Dir(key)); err != nil {
 			return err
@@ -78,11 +123,7 @@ func (d dir) Put(ctx context.Context, key string, parts ...[]byte) error {
 		if err != nil {
 			return err
 		}
-		for i := 0; i < len(parts) && err == nil; i++ {
-			_, err = f.Write(parts[i])
-			watchdogOf(ctx).advance(len(parts[i]))
-		}
-		if err = errors.Join(err, f.Sync(), f.Close()); err == nil {
+		if err = errors.Join(fill(f), f.Sync(), f.Close()); err == nil {
 			err = root.Rename(partial, key)
 		}
 		if err != nil {

@@ -34,6 +34,8 @@ type Entry struct {
 type Store interface {
 	// Put writes the concatenation of parts, atomically and durably. After an error it may still read them, and the object may appear.
 	Put(ctx context.Context, key string, parts ...[]byte) error
+	// PutFrom is Put for an object that need not fit in memory: the first size bytes of source. It may read them more than once.
+	PutFrom(ctx context.Context, key string, source io.ReaderAt, size int64) error
 	// Get reads an object of at most limit bytes.
 	Get(ctx context.Context, key string, limit int64) ([]byte, error)
 	// GetRange reads size bytes from a position, or fewer if the object ends before. size must be positive.
@@ -51,6 +53,7 @@ type Options struct {
 	Create  bool          // create a missing directory; a bucket must exist
 	Timeout time.Duration // for which one call, including its retries, may make no progress
 	S3      S3Options
+	Pace    Pace // may be nil
 }
 
 // Open returns the store at a directory or at s3://bucket/prefix. It makes no request.
@@ -60,7 +63,7 @@ func Open(location string, opt Options) (Store, error) {
 	case location == "":
 		return nil, fmt.Errorf("%w: the location is empty", ErrOptions)
 	case !isURL && !strings.HasPrefix(strings.ToLower(location), "s3:"): // a mistyped URL must not become a local directory
-		return WithTimeout(dir{location, opt.Create}, opt.Timeout), nil
+		return WithTimeout(dir{location, opt.Create, opt.Pace}, opt.Timeout), nil
 	case !isURL || scheme != "s3": // the URL is not repeated, because it may hold credentials
 		return nil, fmt.Errorf("%w: the location must be a directory or s3://bucket/prefix", ErrOptions)
 	}
@@ -68,6 +71,7 @@ func Open(location string, opt Options) (Store, error) {
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", ErrOptions, err)
 	}
+	s.pace = opt.Pace
 	return WithTimeout(s, opt.Timeout), nil
 }
 
@@ -118,6 +122,10 @@ func (l limited) change(ctx context.Context, verb, key string, call func(context
 
 func (l limited) Put(ctx context.Context, key string, parts ...[]byte) error {
 	return l.change(ctx, "write", key, func(ctx context.Context) error { return l.store.Put(ctx, key, parts...) })
+}
+
+func (l limited) PutFrom(ctx context.Context, key string, source io.ReaderAt, size int64) error {
+	return l.change(ctx, "write", key, func(ctx context.Context) error { return l.store.PutFrom(ctx, key, source, size) })
 }
 
 func (l limited) Delete(ctx context.Context, key string) error {

@@ -31,6 +31,19 @@ type S3Options struct {
 	Encryption      string // on the server: AES256 or aws:kms; empty: the bucket's default
 	KMSKey          string // for aws:kms; empty: the service's default
 	Getenv          func(name string) string
+
+	// ConfigPrefix makes errors name config keys, such as tier.s3.endpoint for the prefix tier.s3. Without it they name flags.
+	ConfigPrefix string
+}
+
+var configKeys = map[string]string{"ca": "ca_file", "credentials": "credentials_file", "kms-key": "kms_key"}
+
+// name returns what the user calls the option whose flag is --s3-<option>.
+func (o *S3Options) name(option string) string {
+	if o.ConfigPrefix == "" {
+		return "--s3-" + option
+	}
+	return o.ConfigPrefix + "." + cmp.Or(configKeys[option], option)
 }
 
 type s3 struct {
@@ -41,6 +54,8 @@ type s3 struct {
 	encryption  encrypt.ServerSide // may be nil
 	transport   *watchedTransport
 	credentials *credentials.Credentials
+	options     *S3Options
+	pace        Pace
 }
 
 // openS3 opens bucket/prefix.
@@ -53,7 +68,7 @@ func openS3(location string, opt S3Options) (*s3, error) {
 	if prefix != "" {
 		prefix += "/"
 	}
-	endpoint, err := parseEndpoint("the S3 endpoint (--s3-endpoint or AWS_ENDPOINT_URL_S3)",
+	endpoint, err := parseEndpoint("the S3 endpoint ("+opt.name("endpoint")+" or AWS_ENDPOINT_URL_S3)",
 		cmp.Or(opt.Endpoint, opt.Getenv("AWS_ENDPOINT_URL_S3"), opt.Getenv("AWS_ENDPOINT_URL")))
 	if err != nil {
 		return nil, err
@@ -68,11 +83,11 @@ func openS3(location string, opt S3Options) (*s3, error) {
 	}
 	lookup, known := bucketLookups[cmp.Or(opt.Addressing, "auto")]
 	if !known {
-		return nil, errors.New("--s3-addressing must be auto, path or virtual-host")
+		return nil, fmt.Errorf("%s must be auto, path or virtual-host", opt.name("addressing"))
 	}
 	transport = transport.Clone()
 	transport.ResponseHeaderTimeout = 0 // the watchdog enforces the configured limit
-	s := &s3{bucket: bucket, prefix: prefix, credentials: creds, transport: &watchedTransport{RoundTripper: transport}}
+	s := &s3{bucket: bucket, prefix: prefix, credentials: creds, options: &opt, transport: &watchedTransport{RoundTripper: transport}}
 	if s.encryption, err = opt.encryption(); err != nil {
 		return nil, err
 	}
@@ -92,11 +107,11 @@ func (o *S3Options) encryption() (encrypt.ServerSide, error) {
 	case o.Encryption == "aws:kms":
 		return encrypt.NewSSEKMS(o.KMSKey, nil)
 	case o.KMSKey != "":
-		return nil, errors.New("--s3-kms-key needs --s3-encryption aws:kms")
+		return nil, fmt.Errorf("%s needs %s aws:kms", o.name("kms-key"), o.name("encryption"))
 	case o.Encryption == "AES256":
 		return encrypt.NewSSE(), nil
 	case o.Encryption != "":
-		return nil, errors.New("--s3-encryption must be AES256 or aws:kms")
+		return nil, fmt.Errorf("%s must be AES256 or aws:kms", o.name("encryption"))
 	}
 	return nil, nil
 }
@@ -135,11 +150,20 @@ func (s *s3) Put(ctx context.Context, key string, parts ...[]byte) error {
 	for _, part := range parts {
 		size += int64(len(part))
 	}
-	return s.retry(ctx, func(ctx context.Context) error {
-		_, err := s.client.Client.PutObject(ctx, s.bucket, s.prefix+key, io.NewSectionReader(joined(parts), 0, size), size,
-			minio.PutObjectOptions{SendContentMd5: true, DisableMultipart: true, DisableContentSha256: true, ServerSideEncryption: s.encryption})
-		return err
+	return s.retry(ctx, func(ctx context.Context) error { return s.put(ctx, key, joined(parts), size) })
+}
+
+// PutFrom reads source once for the Content-MD5 before it sends it. That pass counts as progress, but is not paced.
+func (s *s3) PutFrom(ctx context.Context, key string, source io.ReaderAt, size int64) error {
+	return s.retry(context.WithValue(ctx, paceKey{}, s.pace), func(ctx context.Context) error {
+		return s.put(ctx, key, watchedReaderAt{source, watchdogOf(ctx)}, size)
 	})
+}
+
+func (s *s3) put(ctx context.Context, key string, source io.ReaderAt, size int64) error {
+	_, err := s.client.Client.PutObject(ctx, s.bucket, s.prefix+key, io.NewSectionReader(source, 0, size), size,
+		minio.PutObjectOptions{SendContentMd5: true, DisableMultipart: true, DisableContentSha256: true, ServerSideEncryption: s.encryption})
+	return err
 }
 
 // joined reads byte slices as one, without a copy of the whole.
