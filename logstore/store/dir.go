@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 	"os"
 	"path"
 	"syscall"
@@ -160,10 +161,17 @@ func (d dir) read(key string, read func(f *os.File, size int64) ([]byte, error))
 	return data, err
 }
 
-func (d dir) List(ctx context.Context, name string) (entries []Entry, err error) {
+func (d dir) List(ctx context.Context, name string) ([]Entry, error) {
+	return d.ListSome(ctx, name, math.MaxInt)
+}
+
+func (d dir) ListSome(ctx context.Context, name string, limit int) (entries []Entry, err error) {
 	err = d.with(func(root *os.Root) error {
 		return fs.WalkDir(root.FS(), name, func(key string, e fs.DirEntry, err error) error {
 			watchdogOf(ctx).advance(len(key))
+			if len(entries) == limit {
+				return fs.SkipAll
+			}
 			var info fs.FileInfo
 			if err == nil && !e.IsDir() {
 				if info, err = e.Info(); err == nil {

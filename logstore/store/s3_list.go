@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"math"
 	"net/http"
 	"strings"
 
@@ -11,11 +12,15 @@ import (
 )
 
 func (s *s3) List(ctx context.Context, dir string) ([]Entry, error) {
-	return s.list(ctx, minio.ListObjectsOptions{Prefix: s.prefix + dir + "/", Recursive: true})
+	return s.ListSome(ctx, dir, math.MaxInt)
+}
+
+func (s *s3) ListSome(ctx context.Context, dir string, limit int) ([]Entry, error) {
+	return s.list(ctx, minio.ListObjectsOptions{Prefix: s.prefix + dir + "/", Recursive: true}, limit)
 }
 
 func (s *s3) Dirs(ctx context.Context) (names []string, err error) {
-	entries, err := s.list(ctx, minio.ListObjectsOptions{Prefix: s.prefix})
+	entries, err := s.list(ctx, minio.ListObjectsOptions{Prefix: s.prefix}, math.MaxInt)
 	for _, e := range entries {
 		if name, ok := strings.CutSuffix(e.Key, "/"); ok {
 			names = append(names, name)
@@ -24,7 +29,7 @@ func (s *s3) Dirs(ctx context.Context) (names []string, err error) {
 	return names, err
 }
 
-func (s *s3) list(ctx context.Context, opt minio.ListObjectsOptions) (entries []Entry, err error) {
+func (s *s3) list(ctx context.Context, opt minio.ListObjectsOptions, limit int) (entries []Entry, err error) {
 	err = s.retry(ctx, func(ctx context.Context) error {
 		entries = nil
 		for o := range s.client.ListObjectsIter(context.WithValue(ctx, pagesKey{}, pages{}), s.bucket, opt) {
@@ -35,6 +40,9 @@ func (s *s3) list(ctx context.Context, opt minio.ListObjectsOptions) (entries []
 				continue
 			}
 			entries = append(entries, Entry{strings.TrimPrefix(o.Key, s.prefix), o.Size, o.LastModified})
+			if len(entries) == limit {
+				break
+			}
 		}
 		return ctx.Err() // a canceled listing ends without an error
 	})

@@ -42,6 +42,8 @@ type Store interface {
 	GetRange(ctx context.Context, key string, position, size int64) ([]byte, error)
 	// List returns the objects below a directory, at any depth. A missing directory is empty.
 	List(ctx context.Context, dir string) ([]Entry, error)
+	// ListSome is List for any limit objects, or all if there are fewer. limit must be positive.
+	ListSome(ctx context.Context, dir string, limit int) ([]Entry, error)
 	// Dirs returns the names of the top-level directories that hold objects. Some S3 services add those whose objects are deleted.
 	Dirs(ctx context.Context) ([]string, error)
 	// Delete removes an object, if it exists.
@@ -142,6 +144,10 @@ func (l limited) GetRange(ctx context.Context, key string, position, size int64)
 
 func (l limited) List(ctx context.Context, dir string) ([]Entry, error) {
 	return within(ctx, l, "list "+dir, func(ctx context.Context) ([]Entry, error) { return l.store.List(ctx, dir) })
+}
+
+func (l limited) ListSome(ctx context.Context, dir string, limit int) ([]Entry, error) {
+	return within(ctx, l, "list "+dir, func(ctx context.Context) ([]Entry, error) { return l.store.ListSome(ctx, dir, limit) })
 }
 
 func (l limited) Dirs(ctx context.Context) ([]string, error) {

@@ -247,3 +247,23 @@ func FuzzParseCredentials(f *testing.F) {
 		}
 	})
 }
+
+func TestListSome(t *testing.T) {
+	directory, err := Open(t.TempDir(), Options{Timeout: time.Minute})
+	require.NoError(t, err)
+	page := "<ListBucketResult>"
+	for _, key := range []string{"a/1/x", "a/1/y", "a/2/x"} {
+		require.NoError(t, directory.Put(t.Context(), key, nil))
+		page += "<Contents><Key>" + key + "</Key></Contents>"
+	}
+	endpoint := serve(t, func(w http.ResponseWriter, _ *http.Request) { _, _ = fmt.Fprint(w, page, "</ListBucketResult>") })
+	bucket, err := Open("s3://bucket", s3Options(endpoint, nil))
+	require.NoError(t, err)
+	for _, s := range []Store{directory, bucket} {
+		for limit, want := range map[int]int{1: 1, 2: 2, 3: 3, 4: 3} {
+			entries, err := s.ListSome(t.Context(), "a", limit)
+			require.NoError(t, err)
+			require.Len(t, entries, want)
+		}
+	}
+}
