@@ -103,6 +103,8 @@ type DirOptions struct {
 //
 // Lock order: filesMu (serializes writes to the directory's own files), Log.maintenanceMu, Log.mu, mu, then schedule.mu or sets.mu.
 type Dir struct {
+	localRetention atomic.Bool // see AllowLocalRetention
+
 	fs           vfs.FS
 	path         string
 	opt          DirOptions

@@ -21,6 +21,7 @@ const (
 	originalFile    = "original.json"
 	marksFile       = "marks.json"
 	adoptFile       = "adopt.json"
+	recoveredFile   = "cordwood-recovered" // empty; exists from `cordwood cluster recover` to the next complete start
 	reserveFile     = "cordwood-reserve"
 	checkpointFile  = "cordwood-checkpoint"
 	flushedFile     = "recovery-point-offset-checkpoint"

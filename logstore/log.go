@@ -35,6 +35,10 @@ type LogConfig struct {
 	Internal bool
 	// ImportedBelow is the leader epoch below which batches were copied from another cluster; 0 if none was. See import.go.
 	ImportedBelow int32
+	// Tiered replaces retention by local retention, which deletes only uploaded segments. Its limits are negative for none. See tiered.go.
+	Tiered              bool
+	LocalRetentionMS    int64
+	LocalRetentionBytes int64
 }
 
 // DefaultLogConfig returns Kafka's defaults.
@@ -112,6 +116,9 @@ type Log struct {
 
 	countedProducers atomic.Int64 // this log's part of Dir.ProducerStates
 	txnIndexReported atomic.Bool  // damage to a transaction index was logged
+
+	remoteEnd       atomic.Int64 // see SetRemoteEnd
+	remoteEndRaised atomic.Bool  // the next tick applies local retention
 
 	maintenanceMu sync.Mutex
 

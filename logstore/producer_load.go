@@ -255,7 +255,7 @@ func (l *Log) pruneSnapshots(segs []*segment, start, end int64) error {
 	}
 	bases := map[int64]bool{end: true}
 	for _, s := range segs {
-		bases[s.base] = s.base > start
+		bases[s.base] = s.base > start || l.keepsSnapshot(s.base)
 	}
 	return l.removeSnapshots(func(o int64) bool { return !bases[o] })
 }

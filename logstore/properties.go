@@ -155,7 +155,7 @@ func encodeState(s logState) []byte {
 	b := fmt.Appendf(nil, "version: 0\nlog_start: %d\nlog_start_epoch: %d\napplied_loss: %d\ngeneration: %d\n"+
 		"high_watermark: %d\nrecovery_point: %d\ncompacted_to: %d\n",
 		s.start, s.startEpoch, s.lossEpoch, s.generation, s.hw, s.flushed, s.gapsBelow)
-	if s.cleaned+s.completeAt+s.tombstonesRemovedBelow > 0 {
+	if s.cleaned+s.completeAt+s.tombstonesRemovedBelow+s.emptying > 0 {
 		b = fmt.Appendf(b, "cleaned: %d\nwhole: %d\ngone: %d\nundated: %d\ndated: %d\nhorizon: %d\nemptying: %d\n",
 			s.cleaned, s.completeAt, s.tombstonesRemovedBelow, s.firstWithoutHorizon, s.firstWithHorizon, s.horizon, s.emptying)
 	}

@@ -6,6 +6,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"path"
 	"slices"
 	"sync"
 
@@ -227,6 +228,23 @@ func (d *Dir) AdoptionAsked() (bool, error) {
 	return err == nil && request.Version == now.Version && request.Age == now.Age && request.Same(now.FileID), err
 }
 
+// MarkRecovered records that the metadata in a stopped node's directory is about to replace the cluster's.
+func MarkRecovered(fsys vfs.FS, dir string) error {
+	return replaceFile(fsys, path.Join(dir, recoveredFile), nil, true)
+}
+
+// MetadataRestored reports whether the node goes on with metadata that may be old: its directory was recovered or adopted, or is a copy that
+// nobody confirmed. It is false from Registered on.
+func (d *Dir) MetadataRestored() (bool, error) {
+	if d.Copied() && d.Session().Older {
+		return true, nil
+	}
+	if _, err := d.fs.Stat(d.file(recoveredFile)); !errors.Is(err, fs.ErrNotExist) {
+		return err == nil, err
+	}
+	return d.AdoptionAsked()
+}
+
 // Distrust declares that records may be missing from this directory which the node has acknowledged. The registration then reports
 // possible total data loss to the controller, so the node leads no partition before a leader has certified it. Call it before
 // Session is read for the registration.
@@ -258,8 +276,10 @@ func (d *Dir) finishRestore() error {
 	if err := d.writeMarks(incrementAge); err != nil {
 		return err
 	}
-	if err := d.fs.Remove(d.file(adoptFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		return err
+	for _, name := range []string{adoptFile, recoveredFile} {
+		if err := d.fs.Remove(d.file(name)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
 	}
 	return nil
 }

@@ -108,7 +108,7 @@ func (l *Log) discard(removed []*segment) error {
 	return l.removeSnapshots(func(o int64) bool { return o < start })
 }
 
-// tick rolls an idle segment, flushes and expires producers, as far as each is due.
+// tick rolls an idle segment, flushes, expires producers and applies local retention, as far as each is due.
 func (l *Log) tick(now, retentionNow time.Time) error {
 	if l.writable() != nil {
 		return nil //nolint:nilerr // closing, or the directory has failed and reports it
@@ -123,6 +123,9 @@ func (l *Log) tick(now, retentionNow time.Time) error {
 		}
 	}
 	l.expireProducers(cfg, now, retentionNow)
+	if cfg.Tiered && l.remoteEndRaised.Swap(false) {
+		return l.applyLocalRetention(retentionNow)
+	}
 	return nil
 }
 
@@ -173,11 +176,27 @@ func (l *Log) expireProducers(cfg *LogConfig, now, retentionNow time.Time) {
 	}
 }
 
-// applyRetention applies retention.bytes and retention.ms. It removes whole segments from the oldest on, and none that reaches
-// above the high watermark.
+// retention is a pair of retention limits. A negative one is no limit.
+type retention struct{ ms, bytes int64 }
+
+func (r retention) unlimited() bool { return r.ms < 0 && r.bytes < 0 }
+
+// retention returns the limits of retention.ms and retention.bytes under the cleanup policy.
+func (c *LogConfig) retention() retention {
+	if !c.CleanupDelete {
+		return retention{ms: -1, bytes: -1}
+	}
+	return retention{ms: c.RetentionMS, bytes: c.RetentionBytes}
+}
+
+// applyRetention applies retention.bytes and retention.ms, or local retention in a tiered log.
 func (l *Log) applyRetention(now time.Time) error {
+	hw := l.hw.Load() // before the config, so that records committed since the log became tiered are safe
 	cfg := l.config.Load()
-	if !cfg.CleanupDelete || cfg.RetentionBytes < 0 && cfg.RetentionMS < 0 {
+	if cfg.Tiered {
+		return errors.Join(l.rollExpired(now), l.applyLocalRetention(now))
+	}
+	if cfg.retention().unlimited() {
 		return nil
 	}
 	l.maintenanceMu.Lock()
@@ -185,20 +204,31 @@ func (l *Log) applyRetention(now time.Time) error {
 	if l.writable() != nil {
 		return nil
 	}
+	from := l.StartOffset()
+	start, err := l.expiredBelow(cfg.retention(), min(hw, l.hw.Load()), now)
+	if err != nil || start == from {
+		return err
+	}
+	l.dir.logger.Info("retention deletes old segments", "topic", l.tp.topic, "partition", l.tp.partition, "from", from, "to", start)
+	return l.raiseStart(start)
+}
+
+// expiredBelow returns the start offset that satisfies limits. It counts whole segments from the oldest on, and none that reaches above
+// bound. The caller holds maintenanceMu.
+func (l *Log) expiredBelow(limits retention, bound int64, now time.Time) (int64, error) {
 	v := l.view.Load()
-	hw := l.hw.Load()
-	excess := v.sealed + v.size - cfg.RetentionBytes
+	excess := v.sealed + v.size - limits.bytes
 	start := v.start
 	for i := range v.segs {
 		size, end := v.extent(i)
-		if end > hw || size == 0 {
+		if end > bound || size == 0 {
 			break
 		}
-		overSize := cfg.RetentionBytes >= 0 && excess >= size
+		overSize := limits.bytes >= 0 && excess >= size
 		if !overSize {
-			old, err := l.segmentExpired(v, i, cfg, now)
+			old, err := l.segmentExpired(v, i, limits.ms, now)
 			if err != nil {
-				return err
+				return 0, err
 			}
 			if !old {
 				break
@@ -210,20 +240,16 @@ func (l *Log) applyRetention(now time.Time) error {
 			start = v.segs[i+1].base
 		}
 	}
-	if start == v.start {
-		return nil
-	}
-	l.dir.logger.Info("retention deletes old segments", "topic", l.tp.topic, "partition", l.tp.partition, "from", v.start, "to", start)
-	return l.raiseStart(start)
+	return start, nil
 }
 
-// segmentExpired reports whether the newest record of segment i is older than retention.ms. A time index may have lost its tail, so
+// segmentExpired reports whether the newest record of segment i is older than retentionMS. A time index may have lost its tail, so
 // the batches are read before a segment is deleted.
-func (l *Log) segmentExpired(v *view, i int, cfg *LogConfig, now time.Time) (bool, error) {
-	if cfg.RetentionMS < 0 || now.Equal(notChecked) {
+func (l *Log) segmentExpired(v *view, i int, retentionMS int64, now time.Time) (bool, error) {
+	if retentionMS < 0 || now.Equal(notChecked) {
 		return false, nil
 	}
-	oldest := now.UnixMilli() - cfg.RetentionMS
+	oldest := now.UnixMilli() - retentionMS
 	s := v.segs[i]
 	size, _ := v.extent(i)
 	if s.active != nil || s.exactTS {

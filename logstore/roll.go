@@ -95,9 +95,10 @@ func (l *Log) writeIndexes(s *segment, x *indexer) error {
 	return nil
 }
 
-// writeSnapshot writes the producer state as of offset. It is not synced: it has a checksum and can be rebuilt.
+// writeSnapshot writes the producer state as of offset. It has a checksum, and is not synced if it can be rebuilt.
 func (l *Log) writeSnapshot(offset int64) error {
-	return l.dir.handleError(replaceFile(l.dir.fs, segmentPath(l.path, offset, snapshotSuffix), encodeSnapshot(&l.producers), false))
+	name := segmentPath(l.path, offset, snapshotSuffix)
+	return l.dir.handleError(replaceFile(l.dir.fs, name, encodeSnapshot(&l.producers), l.keepsSnapshot(offset)))
 }
 
 // reindex rebuilds a sealed segment's index files from its batches. Readers call it when an index does not match. Concurrent callers

@@ -336,9 +336,22 @@ func (l *Log) Reset(start int64, startEpoch int32) error {
 	if err := l.writable(); err != nil {
 		return err
 	}
+	if l.config.Load().Tiered && start != l.state.Load().start { // it may be of another history, and would be kept
+		if err := l.storeSnapshot(start, nil); err != nil {
+			return l.wrapErr("reset", err)
+		}
+	}
+	return l.reset(start, startEpoch)
+}
+
+// reset is Reset with maintenanceMu and mu held.
+func (l *Log) reset(start int64, startEpoch int32) error {
 	defer l.dir.schedule.add(l, time.Time{})
 	s := l.durableState()
 	s.generation++
+	if l.config.Load().Tiered && l.EndOffset() > start {
+		s.emptying = 1 // or a crash would leave the records above start, which then seem to continue the remote log
+	}
 	s.start, s.startEpoch, s.hw, s.flushed, s.gapsBelow = start, startEpoch, start, start, 0
 	if err := l.writeState(s); err != nil {
 		return err
@@ -355,6 +368,9 @@ func (l *Log) Reset(start int64, startEpoch int32) error {
 func (l *Log) truncateFully(base int64) error {
 	v := l.view.Load()
 	if err := l.beginTruncation(); err != nil {
+		if l.state.Load().emptying > 0 { // as below
+			return l.dir.markOffline(err)
+		}
 		return err
 	}
 	if s := *l.state.Load(); s.completeAt > 0 {
@@ -370,7 +386,7 @@ func (l *Log) truncateFully(base int64) error {
 			return l.wrapErr("empty", l.dir.markOffline(err))
 		}
 	}
-	if err := l.removeSnapshots(func(int64) bool { return true }); err != nil {
+	if err := l.removeSnapshots(func(o int64) bool { return !l.keepsSnapshot(o) }); err != nil {
 		return l.wrapErr("empty", l.dir.markOffline(err))
 	}
 	next, err := l.createSegment(base)

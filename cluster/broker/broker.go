@@ -241,6 +241,9 @@ func (b *Broker) join(starting, running context.Context) error {
 	if err := b.controller.WaitIndex(starting, uint64(epoch)); err != nil {
 		return unlessStopped(starting, err)
 	}
+	if err := b.pauseTierDeletion(starting); err != nil {
+		return unlessStopped(starting, err)
+	}
 	image := b.controller.Image()
 	if err := b.checkCluster(image); err != nil {
 		return err

@@ -30,7 +30,7 @@ func (h *history) noteLosses(d *metadata.Delta, at time.Time) {
 		if e.Unsafe == nil {
 			continue
 		}
-		from, _ := e.Unsafe.Lost()
+		from, _ := e.Lost()
 		h.addLoss(lossKey{PartitionID: e.Partition}, from, at)
 	}
 }

@@ -22,8 +22,9 @@ type Recovery struct {
 	Lost, Behind []string
 	Whole        int
 
-	lock io.Closer
-	plan *controller.Recovery
+	dataDir string
+	lock    io.Closer
+	plan    *controller.Recovery
 }
 
 // PlanRecovery determines what the cluster would lose by continuing from this node alone. The node must be stopped. Nothing changes
@@ -34,7 +35,7 @@ func PlanRecovery(dataDir string) (r *Recovery, err error) {
 	if err != nil {
 		return nil, err
 	}
-	r = &Recovery{NodeID: owner.NodeID, ClusterID: owner.ClusterID}
+	r = &Recovery{NodeID: owner.NodeID, ClusterID: owner.ClusterID, dataDir: dataDir}
 	if r.lock, err = disk.Lock(filepath.Join(dataDir, logstore.LockFile)); err != nil {
 		return nil, err
 	}
@@ -62,7 +63,14 @@ func (r *Recovery) classifyPartitions(image *metadata.Image) {
 }
 
 // Commit makes this node the only voter of its cluster. Old data directories of the other voters are refused from now on.
-func (r *Recovery) Commit() error { return r.plan.Commit() }
+func (r *Recovery) Commit() error {
+	if r.plan.Image().TierStoreID() != "" { // see pauseTierDeletion
+		if err := logstore.MarkRecovered(vfs.OS{}, r.dataDir); err != nil {
+			return err
+		}
+	}
+	return r.plan.Commit()
+}
 
 // Close discards the working copy and unlocks the data directory.
 func (r *Recovery) Close() error { return errors.Join(r.plan.Discard(), r.lock.Close()) }

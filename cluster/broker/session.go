@@ -71,6 +71,7 @@ type session struct {
 	drainedByOperator atomic.Bool   // requests to lead no partitions while staying in sync
 	ready             atomic.Bool   // the logs are open: the controller may unfence this node
 	offline           atomic.Bool   // the log directory has failed: the controller must fence this node
+	pauseTier         atomic.Bool   // requests that tiered storage stop deleting
 
 	begun        time.Time                      // base of lastResponse and ackedHeartbeat.sent
 	lastResponse atomic.Int64                   // nanoseconds since begun
@@ -273,6 +274,7 @@ func (s *session) heartbeat(r replicas) *kmsg.BrokerHeartbeatRequest {
 		Ready: updates.Ready,
 		Full:  r.DiskFull(), DiskLow: r.DiskLow(), Drained: s.drainedByOperator.Load(),
 		Disk: s.diskLatency(), ClockSkewed: s.clockSkewed(), Unreachable: s.unreachable(),
+		RemoteLogs: updates.RemoteLogs, TierStore: updates.TierStore, PauseTierDeletion: s.pauseTier.Load(),
 	}
 	if len(s.wanted) > 0 {
 		extra.Reports = append(extra.Reports, r.Reports(s.wanted)...)

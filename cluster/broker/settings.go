@@ -185,5 +185,6 @@ func (b *Broker) logConfig(t *metadata.Topic) logstore.LogConfig {
 	cfg.FileDeleteDelayMS, cfg.MaxMessageBytes = e.FileDeleteDelayMS, e.MaxMessageBytes
 	cfg.ProducerExpirationMS = b.cfg.Storage.ProducerIDExpiration.Std().Milliseconds()
 	cfg.Internal = metadata.InternalTopic(t.Name)
+	cfg.LocalRetentionMS, cfg.LocalRetentionBytes = e.LocalRetentionMS, e.LocalRetentionBytes
 	return cfg
 }

@@ -26,7 +26,7 @@ func TestEveryKafkaTopicDefaultReachesItsTopicConfig(t *testing.T) {
 		metadata.SettingTimestampType: "LogAppendTime", metadata.SettingUncleanElection: "true", metadata.SettingSegmentBytes: "2000000",
 	}
 	for _, s := range metadata.Settings() {
-		if s.Broker == "" || !s.Honoured {
+		if s.Broker == "" || !s.Honoured || s.Tiering {
 			continue
 		}
 		want, ok := special[s.Name]

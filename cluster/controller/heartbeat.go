@@ -94,7 +94,7 @@ func (t *term) handleExtra(ctx context.Context, be metadata.BrokerEpoch, extra *
 			return fmt.Errorf("finish changes: %w", err) // as above
 		}
 	}
-	return nil
+	return t.handleTier(ctx, be, extra)
 }
 
 // updateBrokerState fences, drains or unfences a broker as requested, if its state allows.

@@ -229,7 +229,7 @@ func (t *term) logEvent(e metadata.Event) {
 		args = append(args, "broker", e.Broker)
 	}
 	if e.Unsafe != nil {
-		first, counted := e.Unsafe.Lost()
+		first, counted := e.Lost()
 		args = append(args, "mayBeGoneFrom", first, "committedBelow", counted)
 	}
 	t.log.Log(t.ctx, level, "metadata changed", args...)

@@ -87,7 +87,7 @@ func (p *Partition) Append(b *appendRequest, now time.Time) (paused <-chan struc
 	if err != nil {
 		p.reject(b, err)
 		if isProducerStateError(err) {
-			b.ack.result().LogStart = p.log.StartOffset()
+			b.ack.result().LogStart = p.logStart()
 		}
 		p.explainImport(b, err)
 		return nil
@@ -146,7 +146,7 @@ func isProducerStateError(err error) bool {
 // appended updates the leader state after an append and registers the acknowledgement. The caller holds mu and leads.
 func (p *Partition) appended(b *appendRequest, info logstore.AppendInfo, acks int16, now time.Time) {
 	a := b.ack.result()
-	a.BaseOffset, a.AppendTime, a.LogStart = info.Base, info.AppendTime, p.log.StartOffset()
+	a.BaseOffset, a.AppendTime, a.LogStart = info.Base, info.AppendTime, p.logStart()
 	e := p.leader.OnAppend(p.log, now)
 	if internal := b.ack.internal; internal != nil { // apply completes it in offset order
 		internal.p = p

@@ -141,7 +141,7 @@ func TestRespondsWithTheLogStartWhenTheLogRejectsAProducer(t *testing.T) {
 	w.replayAll()
 	n := w.nodes[1]
 	require.NoError(t, n.produce(1, newIdempotentBatch(1, 0, 1, 2, 3)).results[0].Err)
-	_, err := n.part().raiseStart(2, metadata.NoImport)
+	_, _, err := n.part().raiseStart(2, metadata.NoImport)
 	require.NoError(t, err)
 	late := n.produce(1, newIdempotentBatch(1, 9, 4)).results[0]
 	require.ErrorIs(t, late.Err, record.ErrOutOfOrder)

@@ -23,11 +23,13 @@ func (m *Manager) Apply(image *metadata.Image, delta metadata.Delta) error {
 	defer m.reconcileMu.Unlock()
 	m.img.Store(image)
 	m.setRates(image)
+	m.gateLocalRetention()
+	defer m.resolveRemoteCommits()
 	if delta.Full || len(delta.Brokers) > 0 {
 		defer m.resumeTicks()
 	}
 	if delta.Full {
-		return m.reconcileAll(m.changedPartitions(old, image), image)
+		return errors.Join(m.reconcileAll(m.changedPartitions(old, image), image), m.applyRemoteLogs(old, &delta))
 	}
 	if !sameLogDefaults(old.DynamicConfigs(m.opt.NodeID), image.DynamicConfigs(m.opt.NodeID)) {
 		for t := range image.Topics() {
@@ -37,7 +39,7 @@ func (m *Manager) Apply(image *metadata.Image, delta metadata.Delta) error {
 	for _, id := range delta.Topics {
 		m.reconfigure(id, image)
 	}
-	return m.reconcileAll(delta.Partitions, image)
+	return errors.Join(m.reconcileAll(delta.Partitions, image), m.applyRemoteLogs(old, &delta))
 }
 
 // resumeTicks calls Partition.resumeTicks for every replica.
@@ -147,7 +149,7 @@ func (m *Manager) reconfigure(id record.TopicID, image *metadata.Image) {
 	cfg, minAcks, throttled := m.topicConfig(t), topicMinAcks(t), m.throttled(t)
 	for _, rec := range t.Partitions {
 		if p := m.find(rec.ID); p != nil {
-			cfg.Disk, cfg.ImportedBelow = fromDisk(rec), rec.ImportedBelow()
+			cfg.Disk, cfg.ImportedBelow, cfg.Tiered = fromDisk(rec), rec.ImportedBelow(), image.RemoteLog(rec.ID) != nil
 			p.log.SetConfig(cfg)
 			p.minAcks.Store(minAcks)
 			p.throttle(throttled)
@@ -159,6 +161,9 @@ func (m *Manager) reconfigure(id record.TopicID, image *metadata.Image) {
 func (m *Manager) reconcile(id record.PartitionID, image *metadata.Image) error {
 	err := m.applyRecord(id, image)
 	m.periodic.scheduleRetry(id, err, m.now())
+	if errors.Is(err, errAwaitsRemote) {
+		return nil
+	}
 	return err
 }
 
@@ -176,6 +181,9 @@ func (m *Manager) applyRecord(id record.PartitionID, image *metadata.Image) erro
 	}
 	same := p.keepsPosition(rec)
 	removed, err := p.View(rec)
+	if err == nil && !removed {
+		err = p.followRemoteLog()
+	}
 	if same && err == nil {
 		return nil // a node that leaves or joins every ISR must not make the others fetch every partition again
 	}
@@ -256,7 +264,7 @@ func sameLogDefaults(a, b metadata.DynamicConfigs) bool {
 // config returns the log settings of a partition of t.
 func (m *Manager) config(t *metadata.Topic, rec *metadata.Partition) logstore.LogConfig {
 	c := m.topicConfig(t)
-	c.Disk, c.ImportedBelow = fromDisk(rec), rec.ImportedBelow()
+	c.Disk, c.ImportedBelow, c.Tiered = fromDisk(rec), rec.ImportedBelow(), m.remoteLogOf(rec.ID) != nil
 	return c
 }
 

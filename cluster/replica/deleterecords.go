@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"cordwood/cluster/loop"
@@ -11,7 +12,8 @@ import (
 )
 
 // DeleteRecords raises the log start to offset (-1: to the high watermark). It returns when all live replicas have
-// raised theirs, or with ErrTimedOut when ctx ends; the leader's log start stays raised then.
+// raised theirs, or with ErrTimedOut when ctx ends; the leader's log start stays raised then. The log start of a tiered partition is in
+// the metadata, so there it returns when that shows it.
 func (m *Manager) DeleteRecords(ctx context.Context, id record.PartitionID, offset int64) (logStart int64, err error) {
 	return m.deleteRecords(ctx, id, offset, metadata.NoImport)
 }
@@ -22,9 +24,12 @@ func (m *Manager) deleteRecords(ctx context.Context, id record.PartitionID, offs
 		_, _, err = m.notHosted(id)
 		return -1, err
 	}
-	target, err := p.raiseStart(offset, importEpoch)
+	target, change, err := p.raiseStart(offset, importEpoch)
 	if err != nil {
 		return -1, err
+	}
+	if change != nil {
+		return m.deleteTiered(ctx, p, change)
 	}
 	w := loop.NewWaker()
 	p.awaitStart(w)
@@ -45,36 +50,63 @@ func (m *Manager) deleteRecords(ctx context.Context, id record.PartitionID, offs
 	}
 }
 
-// raiseStart raises the leader's own log start and returns the resolved target offset.
-func (p *Partition) raiseStart(offset int64, importEpoch int32) (target int64, err error) {
+// deleteTiered commits the log start of a tiered partition.
+func (m *Manager) deleteTiered(ctx context.Context, p *Partition, change *metadata.RemoteLogChange) (logStart int64, err error) {
+	if remote := p.remoteLog(); remote == nil || change.Offset > remote.Start {
+		err = m.commitRemote(ctx, change)
+	}
+	if rejected := new(metadata.Refusal); errors.As(err, &rejected) { // a new leader epoch, or tiering has ended: the client retries
+		err = fmt.Errorf("%w: %s", partition.ErrNotLeader, rejected.Message)
+	}
+	if err != nil {
+		return -1, err
+	}
+	return p.logStart(), nil
+}
+
+// raiseStart raises the leader's own log start and returns the resolved target offset. For a tiered partition it changes nothing, and
+// returns the change to commit.
+func (p *Partition) raiseStart(offset int64, importEpoch int32) (target int64, change *metadata.RemoteLogChange, err error) {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
 	p.mu.Lock()
-	leader, err := p.leads(-1)
-	var hw int64
-	if err == nil {
-		hw, err = leader.HighWatermark(), p.rec.CheckWriter(importEpoch)
+	offset, err = p.checkDeletion(offset, importEpoch)
+	if err == nil && p.remoteLog() != nil {
+		change = p.remoteChange(metadata.OpLogStart, offset)
 	}
 	p.mu.Unlock()
-	switch {
-	case err != nil:
-		return 0, err
-	case !p.log.Config().CleanupDelete && importEpoch == metadata.NoImport:
-		return 0, partition.ErrPolicy
-	case offset == -1:
-		offset = hw
-	case offset < 0 || offset > hw:
-		return 0, fmt.Errorf("%w: %d, the high watermark is %d", record.ErrOffsetOutOfRange, offset, hw)
+	if err != nil || change != nil {
+		return offset, change, err
 	}
 	if offset > p.log.StartOffset() {
 		if err := p.log.RaiseStart(offset); err != nil {
 			p.readFailed(err)
-			return 0, err
+			return 0, nil, err
 		}
 	}
 	p.mu.Lock()
 	p.notify()
 	p.mu.Unlock()
+	return offset, nil, nil
+}
+
+// checkDeletion validates the offset of a DeleteRecords request and resolves -1. The caller holds mu.
+func (p *Partition) checkDeletion(offset int64, importEpoch int32) (int64, error) {
+	leader, err := p.leads(-1)
+	if err != nil {
+		return 0, err
+	}
+	if err := p.rec.CheckWriter(importEpoch); err != nil {
+		return 0, err
+	}
+	switch hw := leader.HighWatermark(); {
+	case !p.log.Config().CleanupDelete && importEpoch == metadata.NoImport:
+		return 0, partition.ErrPolicy
+	case offset == -1:
+		return hw, nil
+	case offset < 0 || offset > hw:
+		return 0, fmt.Errorf("%w: %d, the high watermark is %d", record.ErrOffsetOutOfRange, offset, hw)
+	}
 	return offset, nil
 }
 

@@ -20,6 +20,12 @@
 // An imported partition is read-only until it is promoted: admit lets only its current importer append (import.go). Promotion starts a
 // leader epoch, and every leader from then on aborts the imported transactions that are still open before it serves (beginEpoch).
 //
+// # Tiered partitions
+//
+// The log start offset of a tiered partition is in the metadata, and each replica's log starts where its own local retention left it
+// (tier.go). The uploader, which is not part of this package, changes the remote log through tier_commit.go. A new follower, and a leader
+// whose log does not continue the remote one, restart at the remote end (tier_restart.go).
+//
 // # The path of a fetch
 //
 // A consumer's fetch (fetch.go) reads when its connection is ready to respond, and waits on its partitions. A follower's fetch

@@ -318,9 +318,11 @@ func (f *fetcher) handlePartition(seq int64, fo *fetchedPartition, a *kmsg.Fetch
 	}
 	notBefore := time.Time{}
 	if err != nil {
+		notBefore = now.Add(fo.p.backoff())
+	}
+	if err != nil && !errors.Is(err, errAwaitsRemote) {
 		f.m.opt.Logger.Warn("failed to append records fetched from the leader: retrying", "leader", f.leader, "partition", id.String(), "err",
 			err)
-		notBefore = now.Add(fo.p.backoff())
 	}
 	if again {
 		f.scheduleAt(fo, notBefore)

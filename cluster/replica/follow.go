@@ -80,8 +80,8 @@ func (p *Partition) Answer(seq int64, a partition.FollowerResponse, batches []by
 		p.mu.Unlock()
 		return false, nil // stale response
 	}
-	rec := p.rec
-	j := partition.Judge(rec, p.fetch.req, a, p.log)
+	rec, remote := p.rec, p.remoteLog()
+	point, j := p.planRestart(partition.Judge(rec, p.fetch.req, a, p.log).Tiered(remote, a, p.log))
 	sentLogStart := p.fetch.sentLogStart
 	if j.Action != partition.ActAppend || len(batches) > 0 && p.fetch.stream == 0 {
 		p.fetch.valid = false
@@ -109,6 +109,8 @@ func (p *Partition) Answer(seq int64, a partition.FollowerResponse, batches []by
 		return true, p.truncate(j, a, func() error { return p.log.Truncate(j.To) })
 	case partition.ActReset:
 		return true, p.truncate(j, a, func() error { return p.log.Reset(j.To, j.ToEpoch) })
+	case partition.ActRestart:
+		return true, p.restartFollower(point)
 	}
 	p.log.SetSafePoint(a.Safe)
 	if len(batches) > 0 {
@@ -126,6 +128,9 @@ func (p *Partition) Answer(seq int64, a partition.FollowerResponse, batches []by
 	}
 	// Batches before a rejected one were appended and count.
 	hw, start := a.Advance(p.log)
+	if remote != nil {
+		start = partition.LocalStartFor(remote, hw, p.log)
+	}
 	p.mu.Lock()
 	if p.fetch.follower != nil && hw > p.log.HighWatermark() {
 		p.notifyReaders() // they need mu, so they see the new value

@@ -76,7 +76,7 @@ func (p *Partition) validateFollowerRead(
 		return nil
 	}
 	hw := p.log.HighWatermark()
-	*a = partition.FetchPartitionResult{HighWatermark: hw, LastStableOffset: min(p.log.LastStableOffset(), hw), LogStartOffset: start,
+	*a = partition.FetchPartitionResult{HighWatermark: hw, LastStableOffset: min(p.log.LastStableOffset(), hw), LogStartOffset: p.logStart(),
 		LeaderEpoch: p.rec.LeaderEpoch, Leader: -1, FromFollower: true}
 	return follower
 }

@@ -53,6 +53,7 @@ type Manager struct {
 	flushes  *flushPool
 	calls    callbacks
 	orphans  loop.Waker
+	tier     tiering
 
 	sending, fetching throttle
 	copyLimits        atomic.Pointer[copyLimits] // nil unless a throttled reassignment is adding replicas to this node
@@ -85,6 +86,10 @@ func NewManager(opt Options) (*Manager, error) {
 	m.session.changed = loop.NewWaker()
 	m.orphans = loop.NewWaker()
 	m.periodic.resigned = loop.NewWaker()
+	m.tier.downloadQueued = loop.NewWaker()
+	if opt.RemoteSnapshot == nil {
+		m.tier.store = new("")
+	}
 	if opt.Registerer != nil {
 		if err := opt.Registerer.Register(newCollector(m)); err != nil {
 			return nil, fmt.Errorf("replica: %w", err)

@@ -276,7 +276,7 @@ func (c *collector) directories(gauge setGauge) {
 
 func (c *collector) one(p *Partition, rec *metadata.Partition, leads bool, gauge setGauge) {
 	number := strconv.Itoa(int(p.id.Partition))
-	gauge(c.start, float64(p.log.StartOffset()), p.topic, number)
+	gauge(c.start, float64(p.logStart()), p.topic, number)
 	gauge(c.hw, float64(p.log.HighWatermark()), p.topic, number)
 	gauge(c.end, float64(p.log.EndOffset()), p.topic, number)
 	gauge(c.size, float64(p.log.Size()), p.topic, number)

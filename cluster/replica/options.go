@@ -67,6 +67,9 @@ type Options struct {
 	// broker session cannot have expired since. It must be safe for concurrent use. nil means always.
 	Sure func(id record.PartitionID, epoch int32) bool
 
+	// RemoteSnapshot reads the producer snapshot of remote.LastObject from the store. It is nil on a node without one.
+	RemoteSnapshot func(ctx context.Context, id record.PartitionID, remote *metadata.RemoteLog) ([]byte, error)
+
 	// OnLeadership is notified of leadership changes: of a gain once the high watermark reaches the epoch's start offset, of a loss
 	// immediately. Calls are ordered and never overlap; see callbacks. It may be nil.
 	OnLeadership func(Leadership)

@@ -71,6 +71,14 @@ type node interface {
 	subscriber() func(Leadership)
 	// truncated counts truncated records; afterUnsafe: after an unsafe election.
 	truncated(records int64, afterUnsafe bool)
+	// remoteLogOf and tierDeletionPaused read the image that is being applied.
+	remoteLogOf(id record.PartitionID) *metadata.RemoteLog
+	tierDeletionPaused() bool
+	// watchRemote schedules Partition.nextRemoteChange; download queues the download for Partition.restart.
+	watchRemote(p *Partition)
+	download(p *Partition)
+	// proposeRemote queues a change of a remote log.
+	proposeRemote(c *metadata.RemoteLogChange) *remoteCommit
 }
 
 // Partition is this node's replica of one partition. Its methods are plain steps: none starts a goroutine or waits.
@@ -93,6 +101,8 @@ type Partition struct {
 
 	// The topic's settings throttle this replica while it leads, or while it follows.
 	sendsThrottled, fetchesThrottled atomic.Bool
+
+	remote atomic.Pointer[metadata.RemoteLog] // nil unless tiered; stored under mu
 
 	writeMu sync.Mutex
 	log     *logstore.Log
@@ -117,6 +127,7 @@ type Partition struct {
 	reportPending      bool                // report once the log is on disk
 	markerPending      bool                // a change of the commit rule waits for an epoch marker
 	applyPending       bool                // rec was only partly applied and must be retried
+	restart            *restartPoint       // not nil while it waits to restart at the remote end
 	fetch              fetchState
 	txns               txnState
 	flushing           flushState // under the node's flushPool.mu
@@ -156,7 +167,10 @@ func (p *Partition) logger() *slog.Logger {
 func (p *Partition) View(rec *metadata.Partition) (removed bool, err error) {
 	now := p.node.now()
 	p.applyDurability(rec)
+	remote := p.node.remoteLogOf(p.id)
+	p.log.SetRemoteEnd(min(p.log.RemoteEnd(), deletableBelow(remote))) // only followRemoteLog raises it
 	p.mu.Lock()
+	p.remote.Store(remote) // together with the end of the old role, which must not act on a later epoch's remote end
 	old := p.rec
 	if p.applyPending {
 		old = nil
@@ -194,6 +208,9 @@ func (p *Partition) View(rec *metadata.Partition) (removed bool, err error) {
 				"highWatermark", t.LossHW)
 		}
 	}
+	if err == nil && t.StartLeading {
+		err = p.continueRemoteLog()
+	}
 	epochStart := p.log.EndOffset()
 	if err == nil && t.StartLeading {
 		err = p.beginEpoch(rec)
@@ -204,6 +221,9 @@ func (p *Partition) View(rec *metadata.Partition) (removed bool, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.rec, p.role, p.applyPending = rec, t.Role, err != nil
+	if err == nil {
+		p.restart = nil
+	}
 	switch {
 	case t.Role == partition.RoleRemoved:
 		return true, nil
@@ -445,7 +465,7 @@ func (p *Partition) resumeTicks() {
 
 // fail takes the replica offline after a log error. The caller holds mu.
 func (p *Partition) fail(err error) {
-	if errors.Is(err, record.ErrDirFull) || errors.Is(err, record.ErrClosed) {
+	if errors.Is(err, record.ErrDirFull) || errors.Is(err, errAwaitsRemote) || errors.Is(err, record.ErrClosed) {
 		return // transient, or the node is shutting down
 	}
 	p.failed = err

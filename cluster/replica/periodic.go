@@ -42,11 +42,12 @@ const (
 	reconcileBackoffMax = 5 * time.Second
 )
 
-// scheduleRetry schedules another reconcile after a full disk or a failed repair. Any other result clears the backoff.
+// scheduleRetry schedules another reconcile after a full disk, a failed repair or a wait for the store. Any other result clears the
+// backoff.
 func (d *periodicTasks) scheduleRetry(id record.PartitionID, err error, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !errors.Is(err, record.ErrDirFull) && !errors.Is(err, errRepairFailed) {
+	if !errors.Is(err, record.ErrDirFull) && !errors.Is(err, errRepairFailed) && !errors.Is(err, errAwaitsRemote) {
 		delete(d.retries, id)
 		return
 	}
@@ -55,6 +56,15 @@ func (d *periodicTasks) scheduleRetry(id record.PartitionID, err error, now time
 	}
 	backoff := min(reconcileBackoffMax, max(reconcileBackoffMin, 2*d.retries[id].backoff))
 	d.retries[id] = retry{now.Add(backoff), backoff}
+}
+
+// retryNow ends the backoff of a partition.
+func (d *periodicTasks) retryNow(id record.PartitionID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if _, waiting := d.retries[id]; waiting {
+		d.retries[id] = retry{}
+	}
 }
 
 // due lists the partitions whose records are to be applied again.
@@ -156,6 +166,7 @@ func (m *Manager) periodicLoop(ctx context.Context) {
 		m.tick()
 		m.collectSteadyLatency()
 		m.retryReconcile()
+		m.tickRemoteLogs()
 	}
 }
 

@@ -405,7 +405,7 @@ func (w *walker) step() {
 	case k < 98:
 		if p := n.part(); p != nil && p.leader != nil {
 			if hw := p.log.HighWatermark(); hw > p.log.StartOffset() {
-				_, err := p.raiseStart(p.log.StartOffset()+1+w.rng.Int64N(hw-p.log.StartOffset()), metadata.NoImport)
+				_, _, err := p.raiseStart(p.log.StartOffset()+1+w.rng.Int64N(hw-p.log.StartOffset()), metadata.NoImport)
 				require.NoError(w.t, err)
 				w.stats["raise"]++
 			}

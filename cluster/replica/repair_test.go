@@ -164,7 +164,7 @@ func TestResendsLogStartThatWasNotApplied(t *testing.T) {
 		b.round(1)
 	}
 	a.produce(1, newBatch(2))
-	_, err := a.part().raiseStart(1, metadata.NoImport)
+	_, _, err := a.part().raiseStart(1, metadata.NoImport)
 	require.NoError(t, err)
 	b.rule(t, vfs.Rule{Op: vfs.OpCreate, Path: "cordwood-state*", Error: "EMFILE", Times: 1})
 	b.round(1)

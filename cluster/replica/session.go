@@ -38,6 +38,9 @@ type SessionNews struct {
 	Reports []metadata.ReplicaReportItem
 	// Ready are leadership transfers whose target has caught up. They are sent once.
 	Ready []metadata.LeaderTransfer
+	// RemoteLogs and TierStore are sent again until the metadata shows their outcome. RemoteLogs are in the order they were proposed.
+	RemoteLogs []metadata.RemoteLogChange
+	TierStore  *string
 }
 
 type certKey struct {
@@ -50,10 +53,10 @@ func (m *Manager) SessionChanged() <-chan struct{} { return m.session.changed }
 
 // DrainSession returns what the next heartbeat carries, and forgets what is sent only once.
 func (m *Manager) DrainSession() SessionNews {
+	n := SessionNews{RemoteLogs: m.remoteChangesDue(), TierStore: m.unreportedStore()}
 	q := &m.session
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	var n SessionNews
 	for id, since := range q.damaged {
 		if m.damageRecordedSince(id, since) {
 			continue // already in the metadata; awaiting repair

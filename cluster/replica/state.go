@@ -61,8 +61,9 @@ func (p *Partition) State(now time.Time) partition.PartitionState {
 	defer p.mu.Unlock()
 	s := partition.PartitionState{
 		ID: p.id, Leader: p.leader != nil, LeaderEpoch: -1,
-		LogStartOffset: p.log.StartOffset(), HighWatermark: p.log.HighWatermark(), LogEndOffset: p.log.EndOffset(),
+		LogStartOffset: p.logStart(), HighWatermark: p.log.HighWatermark(), LogEndOffset: p.log.EndOffset(),
 		Size: p.log.Size(), Quarantined: p.quarantined, Uncleanable: p.log.Uncleanable(),
+		LocalStart: p.log.StartOffset(), AwaitsRemote: p.restart.String(),
 	}
 	s.LastStableOffset = min(p.log.LastStableOffset(), s.HighWatermark)
 	s.Damaged, _ = p.log.Damaged()

@@ -48,6 +48,7 @@ func (s *Steps) Tick() {
 	s.tick()
 	s.collectSteadyLatency()
 	s.retryReconcile()
+	s.tickRemoteLogs()
 }
 
 // Proposals takes the queued ISR proposals, sorted by partition.
@@ -156,9 +157,29 @@ func (p *Partition) RaiseStart(to int64) error {
 
 // RaiseImportedStart raises the log start as DeleteImported does, if this replica leads.
 func (p *Partition) RaiseImportedStart(to int64, importEpoch int32) error {
-	_, err := p.raiseStart(to, importEpoch)
+	_, change, err := p.raiseStart(to, importEpoch)
+	if change != nil {
+		p.node.proposeRemote(change)
+	}
 	return err
 }
+
+// ProposeManifest is CommitManifest without the wait. The channel receives the outcome.
+func (s *Steps) ProposeManifest(
+	id record.PartitionID, from TieredLeader, end int64, endEpoch int32, next metadata.Manifest,
+) (<-chan error, error) {
+	change, err := s.manifestChange(id, from, end, endEpoch, next)
+	if err != nil {
+		return nil, err
+	}
+	return s.proposeRemote(change).outcome, nil
+}
+
+// DownloadStep reads the next producer snapshot that a replica waits for. It returns false if none does.
+func (s *Steps) DownloadStep() bool { return s.downloadNext(context.Background()) }
+
+// LogStart returns the log start offset that clients get.
+func (p *Partition) LogStart() int64 { return p.logStart() }
 
 // FlushStep does what one flush worker does next. It returns false if no log needs an fsync.
 func (s *Steps) FlushStep() bool {

@@ -30,6 +30,8 @@ const (
 	LogTruncated = "truncated the log to match the leader's"
 	// LogEmptied is logged by a follower whose whole log is below the leader's log start offset.
 	LogEmptied = "emptied the log: it starts again at the leader's log start"
+	// LogRestarted is logged by a replica of a tiered partition that continues at the remote end offset.
+	LogRestarted = "emptied the log: it starts again at the remote end"
 	// LogCompacted is logged after each compaction of a log.
 	LogCompacted = "log compacted"
 )

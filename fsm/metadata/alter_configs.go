@@ -13,11 +13,22 @@ func (s *State) alterTopicConfigs(c TopicConfigChange) error {
 	if err != nil {
 		return err
 	}
+	configs := Altered(t.Configs, c.Set, c.Remove)
+	if err := s.head.CheckTiering(t.Name, t.Tier, configs); err != nil {
+		return err
+	}
+	tierChanges := t.tierChanges(configs)
 	t = s.mutableTopic(c.Topic)
-	t.Configs = Altered(t.Configs, c.Set, c.Remove)
+	t.Configs = configs
 	s.pending.topics[c.Topic] = struct{}{}
 	for _, r := range updates {
+		if tierChanges && r.old.Leader != NoNode {
+			r.next.raiseEpoch(r.old) // see changeTier
+		}
 		s.commitUpdate(r)
+	}
+	if tierChanges {
+		s.changeTier(t)
 	}
 	return nil
 }

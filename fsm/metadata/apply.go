@@ -117,6 +117,16 @@ func (s *State) dispatch(index uint64, cmd Command) Result {
 		return Result{Err: s.resumeMirror(c)}
 	case *HoldMirror:
 		return Result{Err: s.holdMirror(c)}
+	case *CommitRemoteLogs:
+		return s.commitRemoteLogs(c)
+	case *ReportTierStore:
+		return Result{Err: s.reportTierStore(c)}
+	case *RemoveTierTombstones:
+		s.removeTierTombstones(c)
+		return Result{}
+	case *PauseTierDeletion:
+		s.pauseTierDeletion(c)
+		return Result{}
 	case *FinishChange:
 		return Result{Items: each(c.Items, s.finishChange)}
 	}

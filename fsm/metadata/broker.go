@@ -39,8 +39,10 @@ func (s *State) registerBroker(index uint64, c *RegisterBroker) Result {
 	b.Fenced, b.Draining = true, false
 	b.LossMedia, b.LossPower = 0, 0
 	b.Earlier = earlierIncarnations(old, c)
+	b.TierStore = ""
 	if old != nil {
 		b.LossMedia, b.LossPower = old.LossMedia, old.LossPower
+		b.TierStore = old.TierStore // until the new process reports, so that a restart rejects no tiered topic
 	}
 	switch b.Class {
 	case RestartLossyMedia:

@@ -65,7 +65,7 @@ var brokerSettingTable = func() []Setting {
 	table := slices.Concat(replicationRates, nodeSettings)
 	for _, s := range settingTable {
 		initial := slices.Contains(initialSettings, s.Name)
-		if !s.Honoured || s.Broker == "" && !initial {
+		if !s.Honoured || s.Tiering || s.Broker == "" && !initial {
 			continue
 		}
 		s.Topic, s.Name, s.Broker = s.Name, s.BrokerName(), ""

@@ -70,6 +70,11 @@ var commandKinds = map[Kind]struct {
 	KindResumeMirror:   {1, ImportLevel, func() Command { return new(ResumeMirror) }},
 
 	KindHoldMirror: {1, PartialFailureLevel, func() Command { return new(HoldMirror) }},
+
+	KindCommitRemoteLogs:     {1, TieringLevel, func() Command { return new(CommitRemoteLogs) }},
+	KindReportTierStore:      {1, TieringLevel, func() Command { return new(ReportTierStore) }},
+	KindRemoveTierTombstones: {1, TieringLevel, func() Command { return new(RemoveTierTombstones) }},
+	KindPauseTierDeletion:    {1, TieringLevel, func() Command { return new(PauseTierDeletion) }},
 }
 
 // EncodeCommand writes a command for the raft log.

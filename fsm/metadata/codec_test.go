@@ -106,6 +106,14 @@ func drawCommand(t *rapid.T, kind Kind) Command {
 		return drawn[ClaimMirror](t)
 	case KindUpdateMirror:
 		return drawn[UpdateMirror](t)
+	case KindCommitRemoteLogs:
+		return drawn[CommitRemoteLogs](t)
+	case KindReportTierStore:
+		return drawn[ReportTierStore](t)
+	case KindRemoveTierTombstones:
+		return drawn[RemoveTierTombstones](t)
+	case KindPauseTierDeletion:
+		return drawn[PauseTierDeletion](t)
 	case KindHoldMirror:
 		return drawn[HoldMirror](t)
 	case KindResumeMirror:
@@ -202,7 +210,7 @@ func samples(level int32) []Command {
 	case TransactionsLevel:
 		return nil
 	case TieringLevel:
-		return nil
+		return tieringSamples()
 	case OperationsLevel:
 		return append([]Command{
 			&AlterBrokerConfigs{Brokers: []BrokerConfigChange{

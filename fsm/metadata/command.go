@@ -71,6 +71,12 @@ const (
 
 	// Since metadata level 12.
 	KindHoldMirror Kind = 41
+
+	// Since metadata level 13.
+	KindCommitRemoteLogs     Kind = 42
+	KindReportTierStore      Kind = 43
+	KindRemoveTierTombstones Kind = 44
+	KindPauseTierDeletion    Kind = 45
 )
 
 // RequestID makes a client's request idempotent: a retry gets the cached result. The cache is bounded. The zero value disables it.

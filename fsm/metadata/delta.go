@@ -15,12 +15,13 @@ func (d *Delta) Merge(next Delta) {
 	d.Full = d.Full || next.Full
 	d.Events = append(d.Events, next.Events...)
 	if d.Full {
-		d.Brokers, d.Topics, d.Partitions, d.Users = nil, nil, nil, nil
+		d.Brokers, d.Topics, d.Partitions, d.RemoteLogs, d.Users = nil, nil, nil, nil, nil
 		return
 	}
 	d.Brokers = union(d.Brokers, next.Brokers, cmp.Compare[int32])
 	d.Topics = union(d.Topics, next.Topics, compareTopics)
 	d.Partitions = union(d.Partitions, next.Partitions, ComparePartitions)
+	d.RemoteLogs = union(d.RemoteLogs, next.RemoteLogs, ComparePartitions)
 	d.Users = union(d.Users, next.Users, cmp.Compare[string])
 }
 

@@ -16,7 +16,7 @@ import (
 
 // The state in a snapshot is a sequence of frames: a type byte, the length of the body as big-endian uint32, a JSON body. The head
 // comes first, then brokers, topics, cached results, broker and group configs, users, ACLs, quotas and bans in the order of their keys,
-// so that equal states are equal bytes, then the operations and the mirrors, and an end frame that counts the others.
+// so that equal states are equal bytes, then the operations, the mirrors and tiered storage, and an end frame that counts the others.
 const (
 	frameHead         = 1
 	frameBroker       = 2
@@ -30,6 +30,8 @@ const (
 	frameBan          = 10 // since metadata level 8
 	frameOperations   = 11 // since metadata level 10
 	frameMirror       = 12 // since metadata level 11
+	frameTier         = 13 // since metadata level 13
+	frameRemoteLog    = 14 // since metadata level 13
 	frameEnd          = 255
 )
 
@@ -120,6 +122,7 @@ func (s *State) Encode(w io.Writer) error {
 	for _, name := range slices.Sorted(maps.Keys(s.head.mirrors)) {
 		e.frame(frameMirror, s.head.mirrors[name])
 	}
+	e.tier(&s.head)
 	e.frame(frameEnd, endFrame{e.count})
 	if e.err == nil {
 		e.err = e.w.Flush()
@@ -243,6 +246,10 @@ func (d *stateReader) next() (done bool, err error) {
 		return false, d.operations(body)
 	case frameMirror:
 		return false, d.mirror(body)
+	case frameTier:
+		return false, d.tier(body)
+	case frameRemoteLog:
+		return false, d.remoteLog(body)
 	case frameEnd:
 		return true, d.end(body)
 	}
@@ -432,7 +439,7 @@ func (d *stateReader) end(body []byte) error {
 	if f.Frames != d.count {
 		return fmt.Errorf("%w: %d frames of %d", ErrCorruptState, d.count, f.Frames)
 	}
-	return nil
+	return d.checkRemoteLogs()
 }
 
 func frameBody(body []byte, v any) error {

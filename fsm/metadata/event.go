@@ -46,6 +46,26 @@ type Event struct {
 	Topic     string             `json:"topic"` // empty unless the event is about a partition
 	Detail    string             `json:"detail"`
 	Unsafe    *UnsafeElection    `json:"unsafe,omitempty"` // of DataLossPossible
+	Remote    *RemoteLog         `json:"-"`                // of DataLossPossible in a tiered partition
+}
+
+// Lost is UnsafeElection.Lost for a DataLossPossible event. It accounts for the remote log, which no election loses: a leader that ends
+// below it, or has an older epoch there, continues at its end.
+func (e *Event) Lost() (first, committed int64) {
+	first, committed = e.Unsafe.Lost()
+	if e.Remote == nil {
+		return first, committed
+	}
+	for _, r := range e.Unsafe.Reports {
+		if r.Broker == e.Unsafe.Leader && (first < e.Remote.End || r.LastEpoch < e.Remote.EndEpoch) {
+			first = e.Remote.End
+		}
+	}
+	committed = first
+	for _, r := range e.Unsafe.Reports {
+		committed = max(committed, r.HW)
+	}
+	return first, committed
 }
 
 func (s *State) brokerEvent(kind string, id int32, format string, args ...any) {
@@ -77,9 +97,10 @@ func (u *UnsafeElection) Lost() (first, committed int64) {
 }
 
 // lossDetail describes the possibly lost offsets and each replica's report.
-func lossDetail(u *UnsafeElection) string {
+func lossDetail(e *Event) string {
 	var b strings.Builder
-	first, committed := u.Lost()
+	u := e.Unsafe
+	first, committed := e.Lost()
 	fmt.Fprintf(&b, "broker %d leads: records at offset %d and above may be gone", u.Leader.ID, first)
 	if committed > first {
 		fmt.Fprintf(&b, ", and %d to %d were committed", first, committed-1)

@@ -44,6 +44,9 @@ type Image struct {
 	leaderless *btree.Map[string, struct{}] // partitionKey of the partitions without a leader
 	throttled  *btree.Map[string, struct{}] // partitionKey of the partitions with a Throttle
 
+	tier       tierState
+	remoteLogs *btree.Map[string, *RemoteLog] // by partitionKey
+
 	results      *btree.Map[string, Result] // of the newest requests, by the bytes of the request id
 	evictedBelow uint64                     // results below this raft index may have been evicted; 0 if none was
 }
@@ -160,6 +163,7 @@ type Delta struct {
 	Brokers    []int32              // registered, changed or removed
 	Topics     []record.TopicID     // created, deleted or with changed settings
 	Partitions []record.PartitionID // created, deleted or changed
+	RemoteLogs []record.PartitionID // whose RemoteLog was created, changed or removed
 	Users      []string             // created, removed or changed
 	Events     []Event              // for operators; only the active controller logs them
 }

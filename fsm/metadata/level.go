@@ -91,6 +91,9 @@ func NeedsLevel(cmd Command) int32 {
 
 // NeedsLevel is the lowest metadata level at which such a topic may be created.
 func (n *NewTopic) NeedsLevel() int32 {
+	if enabled(n.Configs, SettingRemoteStorage) {
+		return TieringLevel
+	}
 	if n.Import != nil {
 		return ImportLevel
 	}
@@ -109,6 +112,9 @@ func (n *NewTopic) NeedsLevel() int32 {
 // NeedsLevel is the lowest metadata level at which such a change may be made. A proposer leaves out a rule and a durability that are
 // unchanged.
 func (c *TopicConfigChange) NeedsLevel() int32 {
+	if enabled(c.Set, SettingRemoteStorage) {
+		return TieringLevel
+	}
 	if c.ImportEpoch != NoImport {
 		return ImportLevel
 	}

@@ -121,6 +121,8 @@ func requestID(cmd Command) RequestID {
 		return c.Request
 	case *ClaimMirror:
 		return c.Request
+	case *PauseTierDeletion:
+		return c.Request
 	case *HoldMirror:
 		return c.Request
 	case *ResumeMirror:

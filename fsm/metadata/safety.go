@@ -117,8 +117,10 @@ func (s *State) unsafeElect(e UnsafeElection) error {
 		next.LossLeader = e.Leader.ID
 	}
 	s.commit(old, next, allLost, bumpAlways)
-	s.partitionEvent(EventDataLoss, next, e.Leader.ID, "%s", lossDetail(&e))
-	s.pending.events[len(s.pending.events)-1].Unsafe = &e
+	s.partitionEvent(EventDataLoss, next, e.Leader.ID, "")
+	event := &s.pending.events[len(s.pending.events)-1]
+	event.Unsafe, event.Remote = &e, s.head.RemoteLog(e.Partition)
+	event.Detail = lossDetail(event)
 	return nil
 }
 

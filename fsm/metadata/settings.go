@@ -40,6 +40,9 @@ type Setting struct {
 	NoEffect string
 	Doc      string
 
+	// Tiering: it applies only to tiered topics, and a cluster cannot change its default.
+	Tiering bool
+
 	// Topic is the topic config whose default a dynamic broker config holds, if any.
 	Topic string
 	// Initial: that default is stored with each new topic, so existing topics keep their value.

@@ -9,35 +9,42 @@ import (
 
 // Names of the settings that this version acts on.
 const (
-	SettingCleanupPolicy        = "cleanup.policy"
-	SettingCommitDurability     = "commit.durability"
-	SettingCommitRule           = "commit.rule"
-	SettingCompressionType      = "compression.type"
-	SettingGzipLevel            = "compression.gzip.level"
-	SettingLZ4Level             = "compression.lz4.level"
-	SettingZstdLevel            = "compression.zstd.level"
-	SettingDeleteRetentionMS    = "delete.retention.ms"
-	SettingFileDeleteDelayMS    = "file.delete.delay.ms"
-	SettingFlushMessages        = "flush.messages"
-	SettingFlushMS              = "flush.ms"
-	SettingIndexIntervalBytes   = "index.interval.bytes"
-	SettingInternalSegmentBytes = "internal.segment.bytes"
-	SettingMaxCompactionLagMS   = "max.compaction.lag.ms"
-	SettingMaxDecompressedBytes = "max.decompressed.message.bytes"
-	SettingMaxMessageBytes      = "max.message.bytes"
-	SettingMinAcks              = "min.acks"
-	SettingMinDirtyRatio        = "min.cleanable.dirty.ratio"
-	SettingMinCompactionLagMS   = "min.compaction.lag.ms"
-	SettingMinISR               = "min.insync.replicas"
-	SettingRecovery             = "recovery.policy"
-	SettingRetentionBytes       = "retention.bytes"
-	SettingRetentionMS          = "retention.ms"
-	SettingSegmentBytes         = "segment.bytes"
-	SettingSegmentMS            = "segment.ms"
-	SettingTimestampAfterMaxMS  = "message.timestamp.after.max.ms"
-	SettingTimestampBeforeMaxMS = "message.timestamp.before.max.ms"
-	SettingTimestampType        = "message.timestamp.type"
-	SettingUncleanElection      = "unclean.leader.election.enable"
+	SettingCleanupPolicy         = "cleanup.policy"
+	SettingCommitDurability      = "commit.durability"
+	SettingCommitRule            = "commit.rule"
+	SettingCompressionType       = "compression.type"
+	SettingGzipLevel             = "compression.gzip.level"
+	SettingLZ4Level              = "compression.lz4.level"
+	SettingZstdLevel             = "compression.zstd.level"
+	SettingDeleteRetentionMS     = "delete.retention.ms"
+	SettingFileDeleteDelayMS     = "file.delete.delay.ms"
+	SettingFlushMessages         = "flush.messages"
+	SettingFlushMS               = "flush.ms"
+	SettingIndexIntervalBytes    = "index.interval.bytes"
+	SettingInternalSegmentBytes  = "internal.segment.bytes"
+	SettingLocalRetentionBytes   = "local.retention.bytes"
+	SettingLocalRetentionMS      = "local.retention.ms"
+	SettingMaxCompactionLagMS    = "max.compaction.lag.ms"
+	SettingMaxDecompressedBytes  = "max.decompressed.message.bytes"
+	SettingMaxMessageBytes       = "max.message.bytes"
+	SettingMinAcks               = "min.acks"
+	SettingMinDirtyRatio         = "min.cleanable.dirty.ratio"
+	SettingMinCompactionLagMS    = "min.compaction.lag.ms"
+	SettingMinISR                = "min.insync.replicas"
+	SettingRecovery              = "recovery.policy"
+	SettingRemoteCopyDisable     = "remote.log.copy.disable"
+	SettingRemoteCopyLagBytes    = "remote.copy.lag.bytes"
+	SettingRemoteCopyLagMS       = "remote.copy.lag.ms"
+	SettingRemoteDeleteOnDisable = "remote.log.delete.on.disable"
+	SettingRemoteStorage         = "remote.storage.enable"
+	SettingRetentionBytes        = "retention.bytes"
+	SettingRetentionMS           = "retention.ms"
+	SettingSegmentBytes          = "segment.bytes"
+	SettingSegmentMS             = "segment.ms"
+	SettingTimestampAfterMaxMS   = "message.timestamp.after.max.ms"
+	SettingTimestampBeforeMaxMS  = "message.timestamp.before.max.ms"
+	SettingTimestampType         = "message.timestamp.type"
+	SettingUncleanElection       = "unclean.leader.election.enable"
 )
 
 var unbounded = math.Inf(1)
@@ -98,12 +105,14 @@ var settingTable = []Setting{
 	{Name: SettingLeaderThrottled, Type: TypeList, Default: "", Honoured: true, check: throttled,
 		Doc: "Replicas, as partition:broker pairs or *, that as leaders send no faster than the broker's " + SettingLeaderRate +
 			" to replicas that are out of sync."},
-	{Name: "local.retention.bytes", Type: TypeLong, Default: "-2", Broker: "log.local.retention.bytes", min: -2, max: unbounded,
-		NoEffect: "no segments are copied to tiered storage",
-		Doc:      "Bytes of a tiered partition kept on the node; -2 follows retention.bytes."},
-	{Name: "local.retention.ms", Type: TypeLong, Default: "-2", Broker: "log.local.retention.ms", min: -2, max: unbounded,
-		NoEffect: "no segments are copied to tiered storage",
-		Doc:      "Milliseconds for which segments of a tiered partition are kept on the node; -2 follows retention.ms."},
+	{Name: SettingLocalRetentionBytes, Type: TypeLong, Default: "-2", Broker: "log.local.retention.bytes",
+		Honoured: true, Tiering: true, min: -2, max: unbounded,
+		Doc: "Size in bytes, per partition of a tiered topic, above which a replica deletes its oldest uploaded segments; -1 means no " +
+			"limit, -2 follows retention.bytes."},
+	{Name: SettingLocalRetentionMS, Type: TypeLong, Default: "-2", Broker: "log.local.retention.ms",
+		Honoured: true, Tiering: true, min: -2, max: unbounded,
+		Doc: "Milliseconds for which a replica of a tiered topic keeps an uploaded segment after its newest record; -1 means no limit, " +
+			"-2 follows retention.ms."},
 	{Name: SettingMaxCompactionLagMS, Type: TypeLong, Default: never, Broker: "log.cleaner.max.compaction.lag.ms",
 		Honoured: true, min: 1, max: unbounded,
 		Doc: "Maximum time in milliseconds that a record stays uncompacted."},
@@ -142,20 +151,18 @@ var settingTable = []Setting{
 		allowed: []string{string(RecoverWaitAll), string(RecoverManual), string(RecoverProactive)},
 		Doc: "How a leader is elected when no replica is known to have every committed record: wait-all elects the most complete log once " +
 			"every replica has reported, manual waits for an operator, proactive does not wait for offline replicas."},
-	{Name: "remote.copy.lag.bytes", Type: TypeLong, Default: "-1", Broker: "log.remote.copy.lag.bytes", min: -1, max: unbounded,
-		NoEffect: "no segments are copied to tiered storage",
-		Doc:      "Bytes by which copying to tiered storage may be put off; -1 follows local.retention.bytes."},
-	{Name: "remote.copy.lag.ms", Type: TypeLong, Default: "0", Broker: "log.remote.copy.lag.ms", min: -1, max: unbounded,
-		NoEffect: "no segments are copied to tiered storage",
-		Doc:      "Milliseconds by which copying to tiered storage may be put off; -1 follows local.retention.ms."},
-	{Name: "remote.log.copy.disable", Type: TypeBool, Default: "false",
-		NoEffect: "no segments are copied to tiered storage",
-		Doc:      "Whether a tiered topic stops copying new segments while old ones stay readable."},
-	{Name: "remote.log.delete.on.disable", Type: TypeBool, Default: "false",
-		NoEffect: "no segments are copied to tiered storage",
-		Doc:      "Whether switching tiered storage off also removes what was copied."},
-	{Name: "remote.storage.enable", Type: TypeBool, Default: "false",
-		Doc: "Whether closed segments are copied to tiered storage."},
+	{Name: SettingRemoteCopyLagBytes, Type: TypeLong, Default: "-1", Broker: "log.remote.copy.lag.bytes",
+		Honoured: true, Tiering: true, min: -1, max: unbounded,
+		Doc: "Bytes by which uploads of a tiered topic may be delayed; -1 follows local.retention.bytes."},
+	{Name: SettingRemoteCopyLagMS, Type: TypeLong, Default: "0", Broker: "log.remote.copy.lag.ms",
+		Honoured: true, Tiering: true, min: -1, max: unbounded,
+		Doc: "Milliseconds by which uploads of a tiered topic may be delayed; -1 follows local.retention.ms."},
+	{Name: SettingRemoteCopyDisable, Type: TypeBool, Default: "false", Honoured: true, Tiering: true,
+		Doc: "Whether a tiered topic stops uploading. Remote records stay readable, and newer ones stay on the nodes."},
+	{Name: SettingRemoteDeleteOnDisable, Type: TypeBool, Default: "false", Honoured: true, Tiering: true,
+		Doc: "Whether remote.storage.enable may be set to false, which deletes the records that are only in the store."},
+	{Name: SettingRemoteStorage, Type: TypeBool, Default: "false", Honoured: true, Tiering: true,
+		Doc: "Whether closed segments are uploaded to the store that tier.url names. A compacted topic cannot be tiered."},
 	{Name: SettingRetentionBytes, Type: TypeLong, Default: "-1", Broker: "log.retention.bytes",
 		Honoured: true, min: math.Inf(-1), max: unbounded,
 		Doc: "Size in bytes, per partition, above which the oldest segments are deleted; negative means no limit."},

@@ -111,7 +111,7 @@ func TestRefusesOnlyValuesThatRequestWhatIsNotBuilt(t *testing.T) {
 		{"preallocate", "TRUE", true},
 		{"preallocate", "", false},
 		{"remote.storage.enable", "false", true},
-		{"remote.storage.enable", "true", false},
+		{"remote.storage.enable", "true", true},
 		{SettingCleanupPolicy, "compact", true},
 		{SettingCleanupPolicy, "", true},
 		{"no.such.key", "1", false},
@@ -144,6 +144,7 @@ func TestTopicSettingsOverrideClusterDefaults(t *testing.T) {
 		Partitions: []*Partition{{MinISR: 2, Recovery: RecoverManual, Rule: RuleISRToQuorum, Durability: DurabilityMemoryToDisk}},
 	}
 	want := TopicConfig{
+		RemoteCopyLagBytes: -1, LocalRetentionMS: 3600000, LocalRetentionBytes: -1,
 		SegmentBytes: 4194304, SegmentMS: 604800000, IndexIntervalBytes: 4096, RetentionMS: 3600000, RetentionBytes: -1,
 		MaxMessageBytes: 1048588, MaxRecordBytes: 2147483639, Compression: Compression{gzip: -1, lz4: 9, zstd: 7},
 		LogAppendTime: true, TimestampBeforeMaxMS: math.MaxInt64, TimestampAfterMaxMS: 3600000,

@@ -31,6 +31,7 @@ type pending struct {
 	brokers    map[int32]struct{}
 	topics     map[record.TopicID]struct{}
 	partitions []record.PartitionID // with duplicates; not a set, because large changes come in order and then need no sorting
+	remoteLogs map[record.PartitionID]struct{}
 	users      map[string]struct{}
 	owned      map[record.TopicID]*Topic // copies that no published image holds: they may be written to
 	events     []Event
@@ -38,10 +39,11 @@ type pending struct {
 
 func newPending() pending {
 	return pending{
-		brokers: map[int32]struct{}{},
-		topics:  map[record.TopicID]struct{}{},
-		users:   map[string]struct{}{},
-		owned:   map[record.TopicID]*Topic{},
+		brokers:    map[int32]struct{}{},
+		topics:     map[record.TopicID]struct{}{},
+		remoteLogs: map[record.PartitionID]struct{}{},
+		users:      map[string]struct{}{},
+		owned:      map[record.TopicID]*Topic{},
 	}
 }
 
@@ -59,6 +61,7 @@ func NewState() *State {
 			hosts:         new(btree.Map[string, struct{}]),
 			leaderless:    new(btree.Map[string, struct{}]),
 			throttled:     new(btree.Map[string, struct{}]),
+			remoteLogs:    new(btree.Map[string, *RemoteLog]),
 		},
 		requests: newResultCache(),
 		pending:  newPending(),
@@ -85,6 +88,7 @@ func (s *State) Publish() Delta {
 	for id := range s.pending.topics {
 		d.Topics = append(d.Topics, id)
 	}
+	d.RemoteLogs = s.pending.changedRemoteLogs()
 	d.Users = slices.Sorted(maps.Keys(s.pending.users))
 	slices.Sort(d.Brokers)
 	slices.SortFunc(d.Topics, compareTopics)
@@ -116,6 +120,7 @@ func (s *State) copyHead() *Image {
 	c.hosts = s.head.hosts.Copy()
 	c.leaderless = s.head.leaderless.Copy()
 	c.throttled = s.head.throttled.Copy()
+	c.remoteLogs = s.head.remoteLogs.Copy()
 	c.results, c.evictedBelow = s.requests.results.Copy(), s.requests.oldest()
 	return &c
 }

@@ -35,6 +35,50 @@ type TopicConfig struct {
 	Rule                 CommitRule // commit.rule: the partition records'; during a change the target rule
 	Durability           Durability // commit.durability: likewise
 	MinAcks              int16      // min.acks: -1 all, 0 none, else a replica count
+
+	// Tiered storage. Values that refer to another setting are resolved, so a negative limit is none.
+	RemoteStorage         bool
+	RemoteCopyDisable     bool
+	RemoteDeleteOnDisable bool
+	RemoteCopyLagMS       int64
+	RemoteCopyLagBytes    int64
+	LocalRetentionMS      int64
+	LocalRetentionBytes   int64
+}
+
+// Values of tiering configs that refer to another config.
+const (
+	followsRetention      = -2
+	followsLocalRetention = -1
+)
+
+// resolveTiering replaces the values that refer to another config.
+func (c *TopicConfig) resolveTiering() {
+	if c.LocalRetentionMS == followsRetention {
+		c.LocalRetentionMS = c.RetentionMS
+	}
+	if c.LocalRetentionBytes == followsRetention {
+		c.LocalRetentionBytes = c.RetentionBytes
+	}
+	if c.RemoteCopyLagMS == followsLocalRetention {
+		c.RemoteCopyLagMS = c.LocalRetentionMS
+	}
+	if c.RemoteCopyLagBytes == followsLocalRetention {
+		c.RemoteCopyLagBytes = c.LocalRetentionBytes
+	}
+}
+
+// CheckLocalRetention rejects a tiered topic whose local retention exceeds its total retention.
+func (c *TopicConfig) CheckLocalRetention() error {
+	exceeds := func(local, total int64) bool { return c.RemoteStorage && total >= 0 && (local < 0 || local > total) }
+	const format = "%w: %s is %d, which keeps more than %s, which is %d"
+	switch {
+	case exceeds(c.LocalRetentionMS, c.RetentionMS):
+		return fmt.Errorf(format, ErrInvalidConfig, SettingLocalRetentionMS, c.LocalRetentionMS, SettingRetentionMS, c.RetentionMS)
+	case exceeds(c.LocalRetentionBytes, c.RetentionBytes):
+		return fmt.Errorf(format, ErrInvalidConfig, SettingLocalRetentionBytes, c.LocalRetentionBytes, SettingRetentionBytes, c.RetentionBytes)
+	}
+	return nil
 }
 
 // Defaults are the cluster's defaults of topic settings: the built-in ones and what the configuration file overrides.
@@ -85,6 +129,7 @@ func (d *Defaults) Override(name string) (string, bool) {
 func (d *Defaults) Effective(t *Topic) TopicConfig {
 	c := d.base
 	if t == nil {
+		c.resolveTiering()
 		return c
 	}
 	for name, value := range t.Configs {
@@ -93,6 +138,7 @@ func (d *Defaults) Effective(t *Topic) TopicConfig {
 	if value, set := t.Configs[SettingInternalSegmentBytes]; set { // overrides segment.bytes
 		c.set(SettingInternalSegmentBytes, value)
 	}
+	c.resolveTiering()
 	if len(t.Partitions) > 0 {
 		p := t.Partitions[0]
 		c.MinISR, c.Recovery = p.MinISR, p.Recovery
@@ -186,6 +232,20 @@ func (c *TopicConfig) set(name, raw string) {
 		c.Rule = CommitRule(v)
 	case SettingCommitDurability:
 		c.Durability = Durability(v)
+	case SettingRemoteStorage:
+		c.RemoteStorage = v == "true"
+	case SettingRemoteCopyDisable:
+		c.RemoteCopyDisable = v == "true"
+	case SettingRemoteDeleteOnDisable:
+		c.RemoteDeleteOnDisable = v == "true"
+	case SettingRemoteCopyLagMS:
+		c.RemoteCopyLagMS = n
+	case SettingRemoteCopyLagBytes:
+		c.RemoteCopyLagBytes = n
+	case SettingLocalRetentionMS:
+		c.LocalRetentionMS = n
+	case SettingLocalRetentionBytes:
+		c.LocalRetentionBytes = n
 	case SettingMinAcks:
 		c.MinAcks, _ = ParseAcks(v)
 	}

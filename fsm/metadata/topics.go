@@ -37,6 +37,9 @@ func (s *State) createTopic(n NewTopic) error {
 	if err := checkMinAcks(n.Configs, factor); err != nil {
 		return err
 	}
+	if err := s.head.CheckTiering(n.Name, nil, n.Configs); err != nil {
+		return err
+	}
 	t := &Topic{ID: n.ID, Name: n.Name, Configs: maps.Clone(n.Configs)}
 	if n.Import != nil {
 		if err := s.beginImport(t, &template, *n.Import); err != nil {
@@ -45,6 +48,9 @@ func (s *State) createTopic(n NewTopic) error {
 	}
 	for i, replicas := range n.Assignment {
 		t.Partitions = append(t.Partitions, s.newPartition(record.PartitionID{Topic: n.ID, Partition: int32(i)}, replicas, &template))
+	}
+	if t.tierChanges(t.Configs) {
+		s.changeTier(t)
 	}
 	s.addTopic(t)
 	return nil
@@ -186,6 +192,7 @@ func (s *State) deleteTopic(id record.TopicID) error {
 		s.pending.partitions = append(s.pending.partitions, p.ID)
 		s.head.deletedImportEpoch = max(s.head.deletedImportEpoch, p.ImportEpoch)
 	}
+	s.deleteTier(t)
 	s.head.topics.Delete(t.Name)
 	s.head.names.Delete(string(id[:]))
 	s.head.metrics.Delete(MetricName(t.Name))
@@ -223,6 +230,7 @@ func (s *State) createPartitions(m MorePartitions) error {
 		p := s.newPartition(record.PartitionID{Topic: m.Topic, Partition: int32(have + i)}, replicas, &template)
 		t.Partitions = append(t.Partitions, p)
 		s.indexPartition(p)
+		s.addRemoteLog(t, p)
 		s.pending.partitions = append(s.pending.partitions, p.ID)
 	}
 	s.pending.topics[m.Topic] = struct{}{}

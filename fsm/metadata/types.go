@@ -99,6 +99,8 @@ type Broker struct {
 	MinLevel    int32               `json:"minLevel"`
 	MaxLevel    int32               `json:"maxLevel"`
 	Version     string              `json:"version"`
+	// TierStore is the identity of the tier's store that the node last read; empty if it has none. From TieringLevel on.
+	TierStore string `json:"tierStore,omitempty"`
 }
 
 // Alive reports whether the broker is registered and unfenced.
@@ -174,4 +176,5 @@ type Topic struct {
 	Configs    map[string]string `json:"configs,omitempty"` // set on the topic; defaults are not stored
 	Partitions []*Partition      `json:"partitions"`        // index = partition number
 	Import     *Import           `json:"import,omitempty"`  // nil unless an import created it
+	Tier       *Tier             `json:"tier,omitempty"`    // nil unless it is tiered
 }

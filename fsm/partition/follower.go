@@ -92,17 +92,19 @@ const (
 	ActTruncate                 // truncate the log to To, then fetch again
 	ActReset                    // empty the log and start at To with epoch ToEpoch, then fetch again
 	ActQuarantine               // keep every byte, and stop fetching and reporting until an operator decides
+	ActRestart                  // empty the log and start at a remote end offset of at least To, then fetch again
 )
 
 // Decision is an Action with its arguments.
 type Decision struct {
 	Action  Action
-	To      int64 // ActTruncate, ActReset
+	To      int64 // ActTruncate, ActReset, ActRestart
 	ToEpoch int32 // ActReset
 	// Unsafe: the truncation follows an unsafe election, so it may remove committed records. Log it.
-	Unsafe bool
-	Reason string // ActQuarantine
-	Lacks  bool   // ActQuarantine: the leader lacks committed records from To on
+	Unsafe   bool
+	Reason   string // ActQuarantine
+	Lacks    bool   // ActQuarantine: the leader lacks committed records from To on
+	Optional bool   // ActRestart: the leader still has the records, so appending them would do too
 }
 
 // Judge decides how a follower handles a fetch response. rec is the partition record that the follower has applied.

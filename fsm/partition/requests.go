@@ -255,10 +255,12 @@ type PartitionState struct {
 	HighWatermark    int64
 	LastStableOffset int64
 	LogEndOffset     int64
+	LocalStart       int64          // start of the log on this node; above LogStartOffset only if the partition is tiered
 	Size             int64          // bytes of the log's segments
 	Quarantined      string         // reason for the quarantine, if any
 	Damaged          string         // description of unrepaired log corruption, if any
 	Uncleanable      string         // reason that compaction fails, if it does
+	AwaitsRemote     string         // why the replica cannot restart at the remote end yet, if it has to
 	Replicas         []ReplicaState // at the leader; else only this node's own
 }
 

@@ -22,7 +22,7 @@ var Imports = []Mutant{
 		{metadata, `r.next.raiseEpoch(old) r.next.PromotionEpoch = r.next.LeaderEpoch`, `r.next.PromotionEpoch = max(1, r.next.LeaderEpoch)`},
 	}},
 	{"importAnyDelete", "any writer deletes the records of a read-only topic", []Edit{
-		{replica, `hw, err = leader.HighWatermark(), p.rec.CheckWriter(importEpoch)`, `hw = leader.HighWatermark()`},
+		{replica, `if err := p.rec.CheckWriter(importEpoch); err != nil {`, `if err := error(nil); err != nil {`},
 	}},
 	{"importAnyConfig", "a fenced importer changes the topic's configs", []Edit{
 		{metadata, `err := t.Partitions[0].CheckWriter(c.ImportEpoch); err != nil`, `err := error(nil); err != nil`},

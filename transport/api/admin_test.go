@@ -426,8 +426,6 @@ func TestTakesSettingsWithoutEffectAndSaysSo(t *testing.T) {
 			require.Contains(t, *c.Documentation, "It has no effect here: segment files grow")
 		case "segment.jitter.ms":
 			require.Contains(t, *c.Documentation, "It has no effect here")
-		case "remote.storage.enable":
-			require.Contains(t, *c.Documentation, "only the default is accepted")
 		case "retention.ms":
 			require.NotContains(t, *c.Documentation, "no effect")
 		}

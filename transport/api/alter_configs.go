@@ -292,7 +292,10 @@ func (h *Handlers) planAlteration(img *metadata.Image, a *alteration) (metadata.
 	if err := change.CheckImport(t); err != nil { // also for a dry run, or a request that changes nothing
 		return change, err
 	}
-	return change, metadata.CheckLevel(img.Level(), change.NeedsLevel())
+	if err := metadata.CheckLevel(img.Level(), change.NeedsLevel()); err != nil {
+		return change, err
+	}
+	return change, img.CheckTiering(t.Name, t.Tier, metadata.Altered(t.Configs, change.Set, change.Remove))
 }
 
 // acceptEdit returns the value that an edit gives to a setting of a topic.

@@ -264,7 +264,10 @@ func (h *Handlers) planTopic(r *transport.Request, img *metadata.Image, t reques
 	if n.MinISR == 0 {
 		n.MinISR = h.minISRFor(dynamic, replicas)
 	}
-	return n, metadata.CheckLevel(img.Level(), n.NeedsLevel())
+	if err := metadata.CheckLevel(img.Level(), n.NeedsLevel()); err != nil {
+		return n, err
+	}
+	return n, img.CheckTiering(name, nil, n.Configs)
 }
 
 func (h *Handlers) applyConfigs(
@@ -295,7 +298,7 @@ func (h *Handlers) checkConfigConsistency(dynamic metadata.DynamicConfigs, confi
 		return fmt.Errorf("%w: %s is %d, below %s, which is %d", metadata.ErrInvalidConfig,
 			metadata.SettingMaxCompactionLagMS, c.MaxCompactionLagMS, metadata.SettingMinCompactionLagMS, c.MinCompactionLagMS)
 	}
-	return nil
+	return c.CheckLocalRetention()
 }
 
 // assignReplicas uses the assignment of the request, or makes one.

@@ -153,6 +153,9 @@ func (h *Handlers) topicConfigs(img *metadata.Image, name string) ([]configEntry
 		e := configEntry{name: s.Name, doc: s.Documentation(), kind: kmsg.ConfigType(s.Type), describedSetting: d}
 		if d.source == kmsg.ConfigSourceDynamicTopicConfig && d.value != s.Default {
 			e.noEffect = s.NoEffect
+			if s.Tiering && t.Tier == nil {
+				e.noEffect = "the topic is not tiered"
+			}
 		}
 		l = append(l, e)
 	}

@@ -92,6 +92,13 @@ type HeartbeatExtra struct {
 	Unreachable []metadata.BrokerEpoch `json:"unreachable,omitempty"`
 	// ClockSkewed means that this node's wall clock is far from that of the majority of the voters.
 	ClockSkewed bool `json:"clockSkewed,omitempty"`
+
+	// RemoteLogs are changes of the tiered partitions that this node leads.
+	RemoteLogs []metadata.RemoteLogChange `json:"remoteLogs,omitempty"`
+	// TierStore is the identity of the store that this node reads, if the metadata has another one; empty for none.
+	TierStore *string `json:"tierStore,omitempty"`
+	// PauseTierDeletion means that this node's metadata was restored.
+	PauseTierDeletion bool `json:"pauseTierDeletion,omitempty"`
 }
 
 // Set adds e to a heartbeat.
