@@ -20,7 +20,8 @@ const (
 // isAdminRequest reports whether a request comes from Cordwood's CLI or Kafka's admin client, and neither produces nor consumes.
 func isAdminRequest(req *Request) bool {
 	switch kmsg.Key(req.Key) {
-	case kmsg.Produce, kmsg.Fetch, kmsg.InitProducerID, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.ConsumerGroupHeartbeat:
+	case kmsg.Produce, kmsg.Fetch, kmsg.InitProducerID, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.Heartbeat, kmsg.ConsumerGroupHeartbeat,
+		kmsg.ShareGroupHeartbeat, kmsg.ShareFetch, kmsg.ShareAcknowledge:
 		return false
 	}
 	if req.Bare { // continues a SASL handshake, whose client id was checked

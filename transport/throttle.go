@@ -11,7 +11,7 @@ import (
 // no quota yet.
 func Urgent(key kmsg.Key) bool {
 	switch key {
-	case kmsg.Heartbeat, kmsg.ConsumerGroupHeartbeat, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.LeaveGroup,
+	case kmsg.Heartbeat, kmsg.ConsumerGroupHeartbeat, kmsg.ShareGroupHeartbeat, kmsg.JoinGroup, kmsg.SyncGroup, kmsg.LeaveGroup,
 		kmsg.SASLHandshake, kmsg.SASLAuthenticate, kmsg.ApiVersions:
 		return true
 	}

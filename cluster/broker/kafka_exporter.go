@@ -82,7 +82,9 @@ func (e *exporter) Collect(ch chan<- prometheus.Metric) {
 	e.topics(view, e.b.replicas.States(), set)
 	samples, _ := e.b.groups.Readings()
 	for i := range samples {
-		e.group(&samples[i], set)
+		if !samples[i].Share { // kafka_exporter knows only committed offsets
+			e.group(&samples[i], set)
+		}
 	}
 }
 

@@ -132,7 +132,7 @@ func transactionUsage(shards map[int32]txn.Usage, clusterMaxIDs int) []dialect.L
 }
 
 func groupUsage(shards map[int32]group.Usage) []dialect.LimitUsage {
-	var members, memory []dialect.LimitUsage
+	var members, memory, shareMembers []dialect.LimitUsage
 	for _, p := range slices.Sorted(maps.Keys(shards)) {
 		g := shards[p].MostMembers
 		members = append(members, newUsage("groups.max_size", int64(g.Used), int64(g.Max), fmt.Sprintf(
@@ -142,8 +142,13 @@ func groupUsage(shards map[int32]group.Usage) []dialect.LimitUsage {
 		memory = append(memory, newUsage("group_metadata_bytes", int64(g.Used), int64(g.Max), fmt.Sprintf(
 			"the subscriptions of group %.200q take %d of %d bytes, and at the limit new members are rejected; split the group",
 			g.Group, g.Used, g.Max)))
+		if g = shards[p].MostShareMembers; g.Max > 0 {
+			shareMembers = append(shareMembers, newUsage(metadata.SettingShareMaxSize, int64(g.Used), int64(g.Max), fmt.Sprintf(
+				"share group %.200q has %d of %d members, and at the limit new ones are rejected; start fewer or raise %s",
+				g.Group, g.Used, g.Max, metadata.SettingShareMaxSize)))
+		}
 	}
-	return slices.Concat(fullest(members), fullest(memory))
+	return slices.Concat(fullest(members), fullest(memory), fullest(shareMembers))
 }
 
 func metadataUsage(image *metadata.Image) (usage []dialect.LimitUsage) {

@@ -81,9 +81,11 @@ func (m *groupMachine) Classify(req *group.RequestContext) shard.Class {
 	switch r := req.Request.(type) {
 	case *kmsg.OffsetCommitRequest:
 		return shard.Class{Batchable: req.ImportEpoch == metadata.NoImport} // an importer's commit must see all earlier ones
-	case *kmsg.OffsetFetchRequest: // a stale offset repeats records, and a missing one may skip some
+	case *kmsg.OffsetFetchRequest, *kmsg.DescribeShareGroupOffsetsRequest: // a stale offset repeats records, and a missing one may skip some
 		return shard.Class{NeedsLease: true}
 	case *kmsg.DeleteGroupsRequest, *kmsg.OffsetDeleteRequest: // finding nothing to delete is a read
+		return shard.Class{NeedsLease: true, Mutates: true}
+	case *kmsg.AlterShareGroupOffsetsRequest, *kmsg.DeleteShareGroupOffsetsRequest:
 		return shard.Class{NeedsLease: true, Mutates: true}
 	case *kmsg.JoinGroupRequest, *kmsg.SyncGroupRequest:
 		return shard.Class{Mutates: true}
@@ -94,6 +96,15 @@ func (m *groupMachine) Classify(req *group.RequestContext) shard.Class {
 	case *kmsg.ConsumerGroupHeartbeatRequest:
 		idle, leaving := m.groups.Idle(req), r.MemberEpoch < 0
 		return shard.Class{Batchable: idle, Mutates: !idle, ExtendsSession: true, SurvivesCancel: leaving}
+	case *kmsg.ShareGroupHeartbeatRequest:
+		idle, leaving := m.groups.Idle(req), r.MemberEpoch < 0
+		return shard.Class{Batchable: idle, Mutates: !idle, ExtendsSession: true, SurvivesCancel: leaving}
+	case *kmsg.WriteShareGroupStateRequest: // shares the append of offset commits, so it delays them by no fsync
+		return shard.Class{Batchable: true, Mutates: true}
+	case *kmsg.ReadShareGroupStateRequest:
+		class := shard.Class{Batchable: true, NeedsLease: true} // a stale peek would hide a reset, and a stale error a group
+		class.Mutates = slices.ContainsFunc(group.ShareReads(r), func(read group.ShareRead) bool { return !read.Peek })
+		return class
 	}
 	return shard.Class{}
 }

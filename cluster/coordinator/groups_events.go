@@ -13,6 +13,10 @@ func (m *groupMachine) report(e group.Event) {
 	case group.Balanced:
 		m.logger.Debug("group rebalance completed", attrs...)
 	case group.Emptied:
+		if e.Share {
+			m.logger.Info("share group is empty", attrs...)
+			break
+		}
 		m.logger.Info("group is empty; its offsets will expire", append(attrs, "after", m.opt.Group.Retention)...)
 	case group.Removed:
 		m.logger.Info("member removed from its group", append(attrs, cause...)...)

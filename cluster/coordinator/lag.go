@@ -56,7 +56,7 @@ func (r *LagSample) Topics() (out []TopicLag) {
 			out = append(out, TopicLag{Topic: p.Topic, Unsubscribed: p.Unsubscribed})
 		}
 		t := &out[len(out)-1]
-		t.Records += a.Records()
+		t.Records += p.Lag(a.Next, a.End)
 		if at := time.UnixMilli(a.Time); a.Time >= 0 && (t.Oldest.IsZero() || at.Before(t.Oldest)) {
 			t.Oldest = at
 		}

@@ -60,6 +60,8 @@ func (s *Shard) storeOffsets(req *kmsg.OffsetCommitRequest, importEpoch int32) *
 func (s *Shard) validateCommit(req *kmsg.OffsetCommitRequest) *kerr.Error {
 	g := s.groups[req.Group]
 	switch {
+	case g.isShare():
+		return kerr.GroupIDNotFound
 	case g == nil && req.Generation < 0:
 		return nil
 	case g == nil && req.Version >= 9:

@@ -27,6 +27,8 @@ type consumerGroup struct {
 	owners        map[record.PartitionID]*consumer
 	reconciling   int // members that have not reached their target
 	metadataBytes int // total size of the members' metadata, which one change may rewrite
+
+	shares map[record.PartitionID]*sharePartition // nil unless it is a share group, which has no static members and no owners
 }
 
 // consumer is a member of a consumerGroup.
@@ -113,6 +115,14 @@ func newConsumerGroup() *consumerGroup {
 	}
 }
 
+// kind returns the group type, which is also the protocol type.
+func (c *consumerGroup) kind() string {
+	if c.isShare() {
+		return shareType
+	}
+	return consumerType
+}
+
 // reconciled reports whether a member has reached the latest target assignment.
 func (c *consumerGroup) reconciled(m *consumer) bool {
 	return m.state == memberStable && m.epoch == c.assignmentEpoch
@@ -123,6 +133,8 @@ func (c *consumerGroup) state() string {
 	switch {
 	case len(c.members) == 0:
 		return empty.String()
+	case c.isShare():
+		return stable.String() // Kafka has no other state for them
 	case c.epoch > c.assignmentEpoch:
 		return "Assigning"
 	case c.reconciling > 0:
@@ -219,8 +231,11 @@ func (c *consumerGroup) transition(m *consumer, epoch int32, state memberState) 
 	}
 }
 
-// acquire makes m the exclusive owner of partitions.
+// acquire makes m the exclusive owner of partitions, except in a share group.
 func (c *consumerGroup) acquire(m *consumer, l []topicAssignment) {
+	if c.isShare() {
+		return
+	}
 	for _, h := range l {
 		for _, p := range h.partitions {
 			c.owners[record.PartitionID{Topic: h.topic, Partition: p}] = m

@@ -17,7 +17,7 @@ func (s *Shard) describeConsumers(q *RequestContext, req *kmsg.ConsumerGroupDesc
 	switch g := s.groups[result.Group]; {
 	case result.Group == "":
 		result.ErrorCode = kerr.InvalidGroupID.Code
-	case g == nil || g.consumers == nil:
+	case g == nil || g.consumers == nil || g.isShare():
 		why := fmt.Sprintf("there is no group %q with the consumer protocol", result.Group)
 		result.ErrorCode, result.ErrorMessage = kerr.GroupIDNotFound.Code, &why
 	default:

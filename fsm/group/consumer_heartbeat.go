@@ -18,6 +18,10 @@ func (s *Shard) consumerHeartbeat(q *RequestContext, req *kmsg.ConsumerGroupHear
 		return
 	}
 	g := s.groups[req.Group]
+	if g.isShare() {
+		s.rejectHeartbeat(q, req, kerr.GroupIDNotFound, "the group id belongs to a share group")
+		return
+	}
 	if req.MemberEpoch < 0 {
 		s.consumerLeaves(q, g, req)
 		return
@@ -321,6 +325,9 @@ func (s *Shard) onConsumerTimeout(a *timer) {
 // Idle reports whether a request is a heartbeat that only extends a session, as most do. It can be batched, and is served even while the
 // log is unwritable.
 func (s *Shard) Idle(q *RequestContext) bool {
+	if req, ok := q.Request.(*kmsg.ShareGroupHeartbeatRequest); ok {
+		return s.shareHeartbeatIdle(q, req)
+	}
 	req, ok := q.Request.(*kmsg.ConsumerGroupHeartbeatRequest)
 	if !ok {
 		return false

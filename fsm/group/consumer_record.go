@@ -1,6 +1,7 @@
 package group
 
 import (
+	"encoding/binary"
 	"fmt"
 	"strings"
 	"time"
@@ -85,13 +86,17 @@ func (s *Shard) saveEpoch(g *Group) {
 	if len(c.members) == 0 {
 		since = kbin.AppendInt64(nil, g.since)
 	}
+	if c.isShare() {
+		s.writeApplied(g.key(epochKey), shareEpochValue(c, since))
+		return
+	}
 	b := kbin.AppendInt32(kbin.AppendInt16(nil, 0), c.epoch)
-	s.writeApplied(keyOf(epochKey, g.name), appendTags(b, taggedField{tagMetadataHash, topics}, taggedField{tagSince, since}))
+	s.writeApplied(g.key(epochKey), appendTags(b, taggedField{tagMetadataHash, topics}, taggedField{tagSince, since}))
 }
 
 func (s *Shard) saveAssignmentEpoch(g *Group) {
 	b := kbin.AppendInt32(kbin.AppendInt16(nil, 0), g.consumers.assignmentEpoch)
-	s.writeApplied(keyOf(assignmentEpochKey, g.name), appendTags(b, taggedField{tagTimestamp, kbin.AppendInt64(nil, s.now.Wall)}))
+	s.writeApplied(g.key(assignmentEpochKey), appendTags(b, taggedField{tagTimestamp, kbin.AppendInt64(nil, s.now.Wall)}))
 }
 
 func optional(text string) *string {
@@ -102,6 +107,10 @@ func optional(text string) *string {
 }
 
 func (s *Shard) saveConsumer(g *Group, m *consumer) {
+	if g.isShare() {
+		s.saveMemberRecord(memberKey, g, m, shareMemberValue(m))
+		return
+	}
 	b := kbin.AppendInt16(nil, 0)
 	b = kbin.AppendCompactNullableString(b, optional(m.instance))
 	b = kbin.AppendCompactNullableString(b, optional(m.rack))
@@ -147,6 +156,10 @@ func (s *Shard) saveTarget(g *Group, m *consumer) {
 }
 
 func (s *Shard) saveCurrentAssignment(g *Group, m *consumer) {
+	if g.isShare() {
+		s.saveMemberRecord(currentAssignmentKey, g, m, shareAssignmentValue(m))
+		return
+	}
 	b := kbin.AppendInt32(kbin.AppendInt32(kbin.AppendInt16(nil, 0), m.epoch), m.previousEpoch)
 	b = kbin.AppendInt8(b, int8(m.state))
 	for _, l := range [][]topicAssignment{m.assigned, m.revoking} {
@@ -164,49 +177,46 @@ func (s *Shard) saveCurrentAssignment(g *Group, m *consumer) {
 
 func (s *Shard) tombstoneConsumer(g *Group, m *consumer) {
 	for _, kind := range []int16{currentAssignmentKey, targetKey, memberKey} {
-		s.writeApplied(keyOf(kind, g.name, m.id), nil)
+		s.writeApplied(g.key(kind, m.id), nil)
 	}
 }
 
 // tombstoneConsumerGroup deletes the group-level records of an empty consumer group.
 func (s *Shard) tombstoneConsumerGroup(g *Group) {
-	s.writeApplied(keyOf(assignmentEpochKey, g.name), nil)
-	s.writeApplied(keyOf(epochKey, g.name), nil)
+	s.writeApplied(g.key(assignmentEpochKey), nil)
+	s.writeApplied(g.key(epochKey), nil)
 }
 
-// replayConsumers applies a consumer group record; a nil value is a tombstone. After compaction, related records may be missing or come in
-// any order; loadedConsumers resolves that.
-func (s *Shard) replayConsumers(kind int16, key, value []byte) error {
+// replayConsumers applies a membership record of a consumer or share group. kind is its type in a consumer group, and a nil value is a
+// tombstone. After compaction, related records may be missing or come in any order; loadedConsumers resolves that.
+func (s *Shard) replayConsumers(groupType string, kind int16, key, value []byte) error {
 	k := kbin.Reader{Src: key[2:]}
 	group, id := k.String(), ""
 	if kind != epochKey && kind != assignmentEpochKey {
 		id = k.String()
 	}
 	if err := k.Complete(); err != nil {
-		return fmt.Errorf("decode consumer group key: %w", err)
+		return fmt.Errorf("decode %s group key: %w", groupType, err)
 	}
-	g := s.groups[group]
 	if value == nil {
-		if g != nil && g.consumers != nil {
+		if g := s.groups[group]; g != nil && g.consumers != nil && g.kind() == groupType {
 			s.replayConsumerTombstone(g, kind, id)
 		}
 		return nil
 	}
 	r := kbin.Reader{Src: value}
 	if v := r.Int16(); v != 0 {
-		return fmt.Errorf("unsupported version %d of consumer group record type %d", v, kind)
+		return fmt.Errorf("unsupported version %d of %s group record type %d", v, groupType, binary.BigEndian.Uint16(key))
 	}
-	read := readers[kind](&r)
+	decode := readers[kind]
+	if groupType == shareType {
+		decode = shareReaders[kind]
+	}
+	read := decode(&r)
 	if err := r.Complete(); err != nil {
-		return fmt.Errorf("decode consumer group record type %d: %w", kind, err)
+		return fmt.Errorf("decode %s group record type %d: %w", groupType, binary.BigEndian.Uint16(key), err)
 	}
-	if g == nil {
-		g = s.getOrCreate(group)
-	}
-	if g.consumers == nil {
-		*g = Group{name: g.name, since: g.since, offsets: g.offsets, consumers: newConsumerGroup()}
-		g.timer.group = g
-	}
+	g := s.replayedGroup(group, groupType)
 	var m *consumer
 	if id != "" {
 		if m = g.consumers.get(id); m == nil {
@@ -216,6 +226,31 @@ func (s *Shard) replayConsumers(kind int16, key, value []byte) error {
 	}
 	read(s, g, m)
 	return nil
+}
+
+// replayedGroup returns the consumer or share group that a record belongs to. It replaces a group of another type, whose tombstones
+// compaction has removed.
+func (s *Shard) replayedGroup(name, groupType string) *Group {
+	g := s.getOrCreate(name)
+	if g.consumers != nil && g.kind() != groupType {
+		s.replayConsumerTombstone(g, epochKey, "")
+	}
+	if g.consumers == nil {
+		c := newConsumerGroup()
+		if groupType == shareType {
+			c = newShareGroup()
+		}
+		*g = Group{name: g.name, since: g.since, offsets: g.offsets, consumers: c}
+		g.timer.group = g
+	}
+	return g
+}
+
+func (g *Group) restoreEpoch(epoch int32, metadataHash, since int64) {
+	g.consumers.epoch, g.consumers.metadataHash, g.stored = max(0, epoch), uint64(metadataHash), true
+	if since > 0 {
+		g.since = since
+	}
 }
 
 func (s *Shard) replayConsumerTombstone(g *Group, kind int16, id string) {
@@ -245,12 +280,7 @@ var readers = map[int16]func(r *kbin.Reader) func(s *Shard, g *Group, m *consume
 				since = v.Int64()
 			}
 		})
-		return func(_ *Shard, g *Group, _ *consumer) {
-			g.consumers.epoch, g.consumers.metadataHash, g.stored = max(0, epoch), uint64(topics), true
-			if since > 0 {
-				g.since = since
-			}
-		}
+		return func(_ *Shard, g *Group, _ *consumer) { g.restoreEpoch(epoch, topics, since) }
 	},
 	assignmentEpochKey: func(r *kbin.Reader) func(*Shard, *Group, *consumer) {
 		epoch := r.Int32()

@@ -29,7 +29,7 @@ func (s *Shard) deleteOffsets(q *RequestContext, req *kmsg.OffsetDeleteRequest) 
 	case req.Group == "":
 		s.respond(q.Ticket, Refuse(req, kerr.InvalidGroupID))
 		return
-	case g == nil:
+	case g == nil || g.isShare():
 		s.respond(q.Ticket, Refuse(req, kerr.GroupIDNotFound))
 		return
 	case !g.isEmpty() && g.kind() != consumerType:

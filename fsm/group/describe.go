@@ -54,7 +54,7 @@ func (s *Shard) list(q *RequestContext, req *kmsg.ListGroupsRequest) {
 	for _, g := range s.groups {
 		state, kind := g.state.String(), classicType
 		if g.consumers != nil {
-			state, kind = g.consumers.state(), consumerType
+			state, kind = g.consumers.state(), g.kind()
 		}
 		if matchesFilter(req.StatesFilter, state) && matchesFilter(req.TypesFilter, kind) {
 			resp.Groups = append(resp.Groups, kmsg.ListGroupsResponseGroup{

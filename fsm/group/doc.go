@@ -17,7 +17,8 @@
 //
 // State is never rolled back. If the append of a membership change fails, the caller discards the Shard and replays the log. Only requests
 // that cannot change membership (OffsetCommit, Heartbeat, and those that Idle reports) may be batched; the others must see all earlier
-// records applied. oversized.go keeps membership records within the size that the log accepts.
+// records applied. Reads and writes of share state may be batched too: like membership, it changes before the append. oversized.go keeps
+// membership records within the size that the log accepts.
 //
 // # Transactions
 //
@@ -34,6 +35,12 @@
 //     before its previous owner has released it.
 //   - consumer_classic.go serves classic members of such a group, and migrate.go converts between the two types.
 //   - pattern.go resolves regex subscriptions, and intervals.go sets the heartbeat and assignment intervals.
+//
+// A share group (KIP-932) is a consumer group without revocation and committed offsets, and never converts to another type:
+//
+//   - share_heartbeat.go and share_describe.go handle its membership, with the code of consumer groups.
+//   - share_state.go stores the delivery state for the partition leaders, and fences their writes. share_protocol.go has their messages.
+//   - share_offsets.go lets operators read, reset and delete that state. share_record.go has the records.
 //
 // history.go records rebalances for operators, and rejoin.go infers why a classic member rejoined.
 package group

@@ -56,6 +56,38 @@ func Refuse(req kmsg.Request, err *kerr.Error) kmsg.Response {
 		for _, name := range req.(*kmsg.DeleteGroupsRequest).Groups {
 			r.Groups = append(r.Groups, kmsg.DeleteGroupsResponseGroup{Group: name, ErrorCode: err.Code})
 		}
+	default:
+		return refuseShare(req, err)
+	}
+	return resp
+}
+
+// refuseShare is Refuse for the requests of share groups.
+func refuseShare(req kmsg.Request, err *kerr.Error) kmsg.Response {
+	resp := req.ResponseKind()
+	switch r := resp.(type) {
+	case *kmsg.ShareGroupHeartbeatResponse:
+		return shareHeartbeatError(req.(*kmsg.ShareGroupHeartbeatRequest), err, "")
+	case *kmsg.ShareGroupDescribeResponse:
+		for _, name := range req.(*kmsg.ShareGroupDescribeRequest).GroupIDs {
+			x := kmsg.NewShareGroupDescribeResponseGroup()
+			x.GroupID, x.ErrorCode = name, err.Code
+			r.Groups = append(r.Groups, x)
+		}
+	case *kmsg.ReadShareGroupStateResponse:
+		return shareReadResponse(req.(*kmsg.ReadShareGroupStateRequest), func(ShareRead) ShareReadResult { return ShareReadResult{Err: err} })
+	case *kmsg.WriteShareGroupStateResponse:
+		return shareWriteResponse(req.(*kmsg.WriteShareGroupStateRequest), func(*ShareWrite) *kerr.Error { return err })
+	case *kmsg.DescribeShareGroupOffsetsResponse:
+		for _, g := range req.(*kmsg.DescribeShareGroupOffsetsRequest).Groups {
+			r.Groups = append(r.Groups, kmsg.DescribeShareGroupOffsetsResponseGroup{
+				GroupID: g.GroupID, ErrorCode: err.Code, ErrorMessage: new(err.Description),
+			})
+		}
+	case *kmsg.AlterShareGroupOffsetsResponse:
+		r.ErrorCode, r.ErrorMessage = err.Code, new(err.Description)
+	case *kmsg.DeleteShareGroupOffsetsResponse:
+		r.ErrorCode, r.ErrorMessage = err.Code, new(err.Description)
 	}
 	return resp
 }
@@ -67,7 +99,7 @@ func retriableError(req kmsg.Request, err *kerr.Error) *kerr.Error {
 		if err == kerr.CoordinatorNotAvailable {
 			return kerr.NotCoordinator
 		}
-	case *kmsg.ConsumerGroupHeartbeatRequest:
+	case *kmsg.ConsumerGroupHeartbeatRequest, *kmsg.ShareGroupHeartbeatRequest:
 		if err == kerr.CoordinatorNotAvailable {
 			return kerr.CoordinatorLoadInProgress // the client would retry the original without backoff
 		}

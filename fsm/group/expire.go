@@ -20,7 +20,7 @@ func (s *Shard) CheckClock(check clock.Check) { s.clock = check }
 // Expire again.
 //
 // Retention counts from when the group became empty. It counts from the commit if the group never had members, or if its members no longer
-// subscribe to the topic.
+// subscribe to the topic. As in Kafka, the state of a share group does not expire.
 func (s *Shard) Expire(now Moment, deleted func(topic record.TopicID, committed int64) bool) (more bool) {
 	s.now = now
 	topicDeleted := func(c *committed) bool { return !c.topic.IsZero() && deleted(c.topic, c.at) }
@@ -38,6 +38,7 @@ func (s *Shard) Expire(now Moment, deleted func(topic record.TopicID, committed 
 			})
 		}
 		s.tombstonePendingIf(g, topicDeleted)
+		s.deleteSharePartitionsIf(g, func(topic record.TopicID, p *sharePartition) bool { return deleted(topic, p.moved) })
 		if g.isEmpty() && !s.hasOffsets(g) && len(g.pending) == 0 && s.retentionElapsed(g.since) {
 			s.tombstoneGroup(g)
 			s.event(g, Forgotten, Cause{Reason: "it has neither members nor offsets"})
@@ -53,6 +54,7 @@ func (s *Shard) TopicsDeleted(topics []record.TopicID) (more bool) {
 			return true
 		}
 		s.tombstoneAllIf(s.groups[name], func(c *committed) bool { return slices.Contains(topics, c.topic) })
+		s.deleteSharePartitionsIf(s.groups[name], func(topic record.TopicID, _ *sharePartition) bool { return slices.Contains(topics, topic) })
 	}
 	return false
 }

@@ -18,7 +18,7 @@ func (s *Shard) fetch(q *RequestContext, req *kmsg.OffsetFetchRequest) {
 	var known offsets
 	if g := s.groups[requested.Group]; g != nil {
 		known = g.offsets
-		if g.consumers != nil {
+		if g.consumers != nil && !g.isShare() {
 			if err := g.consumers.validateFetch(requested); err != nil {
 				result.ErrorCode = err.Code
 				resp.Groups = append(resp.Groups, result)

@@ -51,7 +51,7 @@ type Group struct {
 
 	history   []Rebalance // newest last
 	offsets   offsets
-	consumers *consumerGroup // set for a KIP-848 group, which leaves the classic membership fields unused
+	consumers *consumerGroup // set for a KIP-848 or share group, which leaves the classic membership fields unused
 }
 
 // size is the number of members.
@@ -72,7 +72,7 @@ func (g *Group) isEmpty() bool {
 // kind is the protocol type of the group; empty if it never had members.
 func (g *Group) kind() string {
 	if g.consumers != nil {
-		return consumerType
+		return g.consumers.kind()
 	}
 	return g.protocolType
 }

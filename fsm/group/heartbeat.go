@@ -7,7 +7,7 @@ import (
 
 // heartbeat handles Heartbeat: it renews the session and signals a rebalance.
 func (s *Shard) heartbeat(q *RequestContext, req *kmsg.HeartbeatRequest) {
-	if g := s.groups[req.Group]; g != nil && g.consumers != nil {
+	if g := s.groups[req.Group]; g != nil && g.consumers != nil && !g.isShare() {
 		s.heartbeatConsumers(g, q, req)
 		return
 	}
@@ -41,6 +41,10 @@ func (s *Shard) Heard(now Moment, req kmsg.Request) {
 	case *kmsg.ConsumerGroupHeartbeatRequest:
 		if r.MemberEpoch >= 0 {
 			group, id = r.Group, r.MemberID
+		}
+	case *kmsg.ShareGroupHeartbeatRequest:
+		if r.MemberEpoch >= 0 {
+			group, id = r.GroupID, r.MemberID
 		}
 	}
 	g := s.groups[group]

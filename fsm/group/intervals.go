@@ -21,7 +21,7 @@ func (s *Shard) heartbeatInterval(g *Group) time.Duration {
 	if set := s.settings(g).Heartbeat; set > 0 {
 		return set
 	}
-	if set := s.opt.ConsumerHeartbeat; set > 0 {
+	if set := s.opt.ConsumerHeartbeat; set > 0 && !g.isShare() {
 		return set
 	}
 	session := cmp.Or(s.settings(g).Session, s.opt.ConsumerSession)
@@ -47,4 +47,11 @@ func (s *Shard) sessionTimeout(g *Group, m *consumer) time.Duration {
 	return s.opt.ConsumerSession
 }
 
-func (s *Shard) settings(g *Group) metadata.GroupSettings { return s.now.Image.GroupSettings(g.name) }
+func (s *Shard) settings(g *Group) metadata.GroupSettings {
+	if !g.isShare() {
+		return s.now.Image.GroupSettings(g.name)
+	}
+	set := s.now.Image.ShareSettings(g.name)
+	heartbeat := min(set.Heartbeat, set.Session/3) // the cluster's defaults may have changed since the group's configs were checked
+	return metadata.GroupSettings{Session: set.Session, Heartbeat: heartbeat, AssignmentInterval: set.AssignmentInterval}
+}

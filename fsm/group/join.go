@@ -37,6 +37,9 @@ func (s *Shard) join(q *RequestContext, req *kmsg.JoinGroupRequest) {
 	case session < s.opt.SessionMin || session > s.opt.SessionMax:
 		s.rejectJoin(q, req, kerr.InvalidSessionTimeout)
 		return
+	case g.isShare():
+		s.rejectJoin(q, req, kerr.InconsistentGroupProtocol)
+		return
 	case g == nil && req.MemberID != "":
 		s.rejectJoin(q, req, kerr.UnknownMemberID)
 		return

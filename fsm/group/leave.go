@@ -43,7 +43,7 @@ func (s *Shard) leave(q *RequestContext, req *kmsg.LeaveGroupRequest) {
 
 // leaveOne removes a member and returns it, or nil for a pending or consumer group member.
 func (s *Shard) leaveOne(g *Group, x kmsg.LeaveGroupRequestMember) (*member, *kerr.Error) {
-	if g == nil {
+	if g == nil || g.isShare() {
 		return nil, kerr.UnknownMemberID
 	}
 	if g.consumers != nil {

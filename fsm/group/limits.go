@@ -7,6 +7,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/fsm/metadata"
 )
 
 // Per-request limits. A shard handles requests serially, and a small request can expand into large records or a large response.
@@ -59,6 +61,14 @@ func (s *Shard) check(req kmsg.Request) *kerr.Error {
 		if bytes > maxRequestBytes {
 			return kerr.InvalidRequest
 		}
+	case *kmsg.AlterShareGroupOffsetsRequest:
+		bytes := 0
+		for i := range r.Topics {
+			bytes += len(r.Topics[i].Partitions) * (offsetCost + len(r.GroupID))
+		}
+		if bytes > maxRequestBytes {
+			return kerr.InvalidRequest
+		}
 	}
 	return nil
 }
@@ -89,6 +99,7 @@ func memberID(client, random string) string {
 // Usage is how much of the per-group limits a shard's largest groups use.
 type Usage struct {
 	MostMembers, MostMetadata GroupUsage
+	MostShareMembers          GroupUsage // zero without share groups, which have their own limit
 }
 
 // GroupUsage is one group's use of a limit.
@@ -105,7 +116,12 @@ func (s *Shard) Usage() Usage {
 		if g.consumers != nil {
 			bytes = g.consumers.metadataBytes
 		}
-		u.MostMembers.keepLarger(name, g.size())
+		if g.isShare() {
+			u.MostShareMembers.Max = s.maxSize(g)
+			u.MostShareMembers.keepLarger(name, g.size())
+		} else {
+			u.MostMembers.keepLarger(name, g.size())
+		}
 		u.MostMetadata.keepLarger(name, bytes)
 	}
 	return u
@@ -118,11 +134,23 @@ func (u *GroupUsage) keepLarger(group string, used int) {
 	}
 }
 
+// maxSize returns the limit of a group's members.
+func (s *Shard) maxSize(g *Group) int {
+	if g.isShare() {
+		return s.now.Image.MaxShareGroupSize()
+	}
+	return s.opt.MaxSize
+}
+
 // reportFull records that a group has no capacity for a member, and returns the message for protocols that can carry one.
 func (s *Shard) reportFull(g *Group) string {
 	reason := "its members' subscriptions and metadata would exceed 64 MiB, or one subscription 100,000 topics: use a pattern"
-	if g.size() >= s.opt.MaxSize {
-		reason = fmt.Sprintf("it has %d members and groups.max_size is %d", g.size(), s.opt.MaxSize)
+	limit := "groups.max_size"
+	if g.isShare() {
+		limit, reason = metadata.SettingShareMaxSize, "its members' subscriptions would exceed 64 MiB"
+	}
+	if g.size() >= s.maxSize(g) {
+		reason = fmt.Sprintf("it has %d members and %s is %d", g.size(), limit, s.maxSize(g))
 	}
 	s.event(g, Full, Cause{Reason: reason})
 	return "the group is full: " + reason

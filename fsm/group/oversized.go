@@ -29,7 +29,7 @@ func (s *Shard) namesFit(group string, names ...string) bool {
 
 // saveMemberRecord writes a record of a consumer group member, or marks the member for eviction if the record is too large.
 func (s *Shard) saveMemberRecord(kind int16, g *Group, m *consumer, value []byte) {
-	if key := keyOf(kind, g.name, m.id); s.fits(g.name, len(key)+len(value)) {
+	if key := g.key(kind, m.id); s.fits(g.name, len(key)+len(value)) {
 		s.writeApplied(key, value)
 	} else {
 		s.oversized = append(s.oversized, m)

@@ -80,7 +80,13 @@ func (s *Shard) Replay(key, value []byte) error {
 		}
 		s.applyGroup(&r)
 	case epochKey, memberKey, assignmentEpochKey, targetKey, currentAssignmentKey:
-		return s.replayConsumers(kind, key, value)
+		return s.replayConsumers(consumerType, kind, key, value)
+	case shareEpochKey, shareMemberKey, shareAssignmentEpochKey, shareTargetKey, shareCurrentAssignmentKey:
+		return s.replayConsumers(shareType, consumerKinds[kind], key, value)
+	case sharePartitionKey:
+		return s.replaySharePartition(key, value)
+	case shareFenceKey:
+		return s.replayShareFence(value)
 	}
 	return nil
 }
@@ -274,6 +280,7 @@ func (s *Shard) tombstoneOffset(group, topic string, partition int32) {
 
 // tombstoneGroup deletes a group and all its offsets.
 func (s *Shard) tombstoneGroup(g *Group) {
+	s.deleteSharePartitionsIf(g, func(record.TopicID, *sharePartition) bool { return true })
 	if g.consumers != nil {
 		s.tombstoneConsumerGroup(g)
 	}

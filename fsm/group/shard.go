@@ -55,7 +55,7 @@ type RequestContext struct {
 	Host     string // of the client, as DescribeGroups shows it
 	NewID    string // random suffix for a new member id
 	Viewer   Viewer // authorizes regex subscriptions
-	// ImportEpoch is set on an importer's OffsetCommit. All earlier records must have been applied.
+	// ImportEpoch is set on an importer's OffsetCommit or AlterShareGroupOffsets. All earlier records must have been applied.
 	ImportEpoch int32
 }
 
@@ -90,6 +90,7 @@ type Event struct {
 	Cause      Cause
 	Generation int32 // or epoch
 	Members    int
+	Share      bool // it is a share group
 }
 
 // EventKind is the type of an Event.
@@ -130,13 +131,15 @@ type Shard struct {
 	maxRecordBytes func() int  // nil: no limit
 	oversized      []*consumer // members to evict before the current call returns
 
-	// For consumer groups (KIP-848).
+	// For consumer groups (KIP-848) and share groups.
 	consumers    int // members of these groups
 	patterns     map[string]*pattern
 	patternSteps int           // of all patterns
 	patternNames int           // of topics that all patterns match
 	matching     []*pattern    // patterns with queued names
 	rules        *access.Rules // the ACLs that regex subscriptions were last authorized against
+
+	shareFence shareFence
 }
 
 // NewShard returns a shard without groups. Replay the log into it, then call Loaded.
@@ -178,6 +181,20 @@ func (s *Shard) Handle(now Moment, q *RequestContext) {
 		s.consumerHeartbeat(q, req)
 	case *kmsg.ConsumerGroupDescribeRequest:
 		s.describeConsumers(q, req)
+	case *kmsg.ShareGroupHeartbeatRequest:
+		s.shareHeartbeat(q, req)
+	case *kmsg.ShareGroupDescribeRequest:
+		s.describeShareGroup(q, req)
+	case *kmsg.ReadShareGroupStateRequest:
+		s.readShareState(q, req)
+	case *kmsg.WriteShareGroupStateRequest:
+		s.writeShareState(q, req)
+	case *kmsg.DescribeShareGroupOffsetsRequest:
+		s.describeShareOffsets(q, req)
+	case *kmsg.AlterShareGroupOffsetsRequest:
+		s.alterShareOffsets(q, req)
+	case *kmsg.DeleteShareGroupOffsetsRequest:
+		s.deleteShareOffsets(q, req)
 	case *kmsg.JoinGroupRequest:
 		s.join(q, req)
 	case *kmsg.SyncGroupRequest:
@@ -288,7 +305,7 @@ func (s *Shard) respond(t Ticket, resp kmsg.Response) {
 }
 
 func (s *Shard) event(g *Group, kind EventKind, c Cause) {
-	e := Event{Group: g.name, Kind: kind, Cause: c, Generation: g.generation, Members: g.size()}
+	e := Event{Group: g.name, Kind: kind, Cause: c, Generation: g.generation, Members: g.size(), Share: g.isShare()}
 	if g.consumers != nil {
 		e.Generation = g.consumers.epoch
 	}

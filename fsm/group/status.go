@@ -12,6 +12,7 @@ type Standing struct {
 	Group     string
 	Members   int
 	Positions []Position // by topic and partition
+	Share     bool       // it is a share group, whose positions are start offsets
 }
 
 // Position is an offset that a group has committed.
@@ -25,6 +26,18 @@ type Position struct {
 	Expires int64
 	// Unsubscribed is set if no member subscribes to the topic. It is not set if the members' subscriptions are unknown.
 	Unsubscribed bool
+	// Finished counts the offsets above a share group's start offset that it has acknowledged or archived.
+	Finished int64
+}
+
+// Lag returns the number of offsets that the group has yet to finish, given the partition's end offset and the offset of its first record
+// at or above the position. Finished offsets may lie on either side of that record, so with both the result is an upper bound.
+func (p *Position) Lag(next, end int64) int64 {
+	lag := end - next
+	if p.Finished > 0 {
+		lag = min(lag, end-p.Offset-p.Finished)
+	}
+	return max(0, lag)
 }
 
 // Standing returns a group's status, or false if the group does not exist.
@@ -33,7 +46,11 @@ func (s *Shard) Standing(name string) (Standing, bool) {
 	if g == nil {
 		return Standing{}, false
 	}
-	out := Standing{Group: g.name, Members: g.size()}
+	out := Standing{Group: g.name, Members: g.size(), Share: g.isShare()}
+	if g.isShare() {
+		out.Positions = slices.DeleteFunc(s.sharePositions(g.consumers), func(p Position) bool { return p.Offset == record.NoOffset })
+		return out, true
+	}
 	sub := g.subscription()
 	for _, t := range g.offsets {
 		expiring, unsubscribed := sub.expiring(t.topic), sub.lacks(t.topic)
@@ -53,7 +70,7 @@ func (s *Shard) Standing(name string) (Standing, bool) {
 func (s *Shard) Standings(positions int) (out []Standing, dropped int) {
 	for _, name := range slices.Sorted(maps.Keys(s.groups)) {
 		g := s.groups[name]
-		n := 0
+		n := len(s.sharePartitions(name))
 		for _, t := range g.offsets {
 			n += len(t.list)
 		}

@@ -9,7 +9,7 @@ import (
 
 // sync handles SyncGroup. The leader's request carries the assignments of all members.
 func (s *Shard) sync(q *RequestContext, req *kmsg.SyncGroupRequest) {
-	if g := s.groups[req.Group]; g != nil && g.consumers != nil {
+	if g := s.groups[req.Group]; g != nil && g.consumers != nil && !g.isShare() {
 		s.syncConsumers(g, q, req)
 		return
 	}

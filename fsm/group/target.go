@@ -56,6 +56,9 @@ func (s *Shard) computeTarget(g *Group) {
 		members[i] = assign.Member{ID: m.id, Instance: m.instance, Rack: m.rack, Reads: subscribed[m.subscription], Has: m.target}
 	}
 	assignor, _ := assign.ByName(c.assignor())
+	if c.isShare() {
+		assignor = assign.Share
+	}
 	targets := assignor(topics, members)
 	c.assignmentEpoch, c.assignedAt, c.metadataHash, c.reconciling = c.epoch, s.now.Now, hashTopics(topics), 0
 	for i, m := range c.members {
@@ -94,7 +97,7 @@ func (c *consumerGroup) assignor() string {
 
 // topicsOf returns the group's subscribed topics, sorted by id, and the topic ids of each subscription.
 func (s *Shard) topicsOf(c *consumerGroup) (topics []assign.Topic, subscribed map[*consumerSubscription][]record.TopicID) {
-	racks := slices.ContainsFunc(c.members, func(m *consumer) bool { return m.rack != "" })
+	racks := !c.isShare() && slices.ContainsFunc(c.members, func(m *consumer) bool { return m.rack != "" })
 	subscribed = make(map[*consumerSubscription][]record.TopicID, len(c.subscriptions))
 	seen := map[record.TopicID]bool{}
 	for _, r := range c.subscriptions {

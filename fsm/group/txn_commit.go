@@ -34,6 +34,8 @@ func (s *Shard) validateTxnCommit(req *kmsg.OffsetCommitRequest) *kerr.Error {
 	switch {
 	case req.Group == "":
 		return kerr.InvalidGroupID
+	case g.isShare():
+		return kerr.GroupIDNotFound
 	case req.Generation < 0 && (g == nil || g.isEmpty() || req.MemberID == "" && req.InstanceID == nil):
 		return nil
 	case g == nil:

@@ -113,7 +113,9 @@ func (s *Shard) EndTransaction(producerID int64, commit bool) {
 }
 
 // hasOffsets reports whether a group has committed or pending offsets.
-func (s *Shard) hasOffsets(g *Group) bool { return len(g.offsets) > 0 || s.txns.byGroup[g.name] != nil }
+func (s *Shard) hasOffsets(g *Group) bool {
+	return len(g.offsets) > 0 || s.txns.byGroup[g.name] != nil || g.isShare() && len(g.consumers.shares) > 0
+}
 
 // tombstonePendingIf deletes the offsets of partitions that are part of a transaction. A tombstone removes the committed offset and all
 // pending ones, so each must satisfy deleted: some may belong to a recreated topic.

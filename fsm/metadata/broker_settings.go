@@ -3,7 +3,6 @@ package metadata
 import (
 	"math"
 	"slices"
-	"strings"
 )
 
 // Dynamic broker configs other than throttle rates and defaults of topic configs. Where Kafka has no name for one, it is that of the
@@ -62,7 +61,7 @@ var initialSettings = []string{SettingCleanupPolicy, SettingCommitDurability, Se
 
 // brokerSettingTable lists the dynamic broker configs, sorted by name. All others come from the configuration file.
 var brokerSettingTable = func() []Setting {
-	table := slices.Concat(replicationRates, nodeSettings)
+	table := slices.Concat(replicationRates, nodeSettings, shareBrokerSettings)
 	for _, s := range settingTable {
 		initial := slices.Contains(initialSettings, s.Name)
 		if !s.Honoured || s.Tiering || s.Broker == "" && !initial {
@@ -73,8 +72,7 @@ var brokerSettingTable = func() []Setting {
 		s.ClusterWide = initial || s.Topic == SettingMinISR || s.Topic == SettingUncleanElection
 		table = append(table, s)
 	}
-	slices.SortFunc(table, func(a, b Setting) int { return strings.Compare(a.Name, b.Name) })
-	return table
+	return sortedSettings(table)
 }()
 
 // BrokerSettings returns the dynamic broker configs, sorted by name. The slice is shared and must not be changed.
@@ -85,6 +83,9 @@ func LookupBrokerSetting(name string) (*Setting, bool) { return find(brokerSetti
 
 // BrokerSettingLevel returns the lowest metadata level at which a dynamic broker config may be set.
 func BrokerSettingLevel(name string) int32 {
+	if _, share := find(shareBrokerSettings, name); share {
+		return ShareGroupsLevel
+	}
 	if name == SettingMaxProducerStates || name == SettingProducerExpiration {
 		return PartialFailureLevel
 	}

@@ -18,7 +18,7 @@ const shortestHeartbeat = 100
 
 // groupSettingTable lists Kafka's group configs with their defaults, sorted by name. The bounds of session timeouts are in the node
 // configuration.
-var groupSettingTable = []Setting{
+var groupSettingTable = sortedSettings(shareGroupSettings, []Setting{
 	{Name: SettingGroupAssignment, Type: TypeInt, Default: "1000", Broker: "group." + SettingGroupAssignment, Honoured: true,
 		min: 0, max: 15000,
 		Doc: "Minimum milliseconds between two target assignments. If unset, small groups use less."},
@@ -31,17 +31,6 @@ var groupSettingTable = []Setting{
 	{Name: SettingGroupSession, Type: TypeInt, Default: "45000", Broker: "group." + SettingGroupSession, Honoured: true,
 		min: 1, max: math.MaxInt32,
 		Doc: "Milliseconds without a heartbeat after which a member is removed and its partitions are reassigned."},
-	unsupportedGroupSetting("errors.deadletterqueue.copy.record.enable", "", TypeBool, "false"),
-	unsupportedGroupSetting("errors.deadletterqueue.topic.name", "", TypeString, ""),
-	unsupportedGroupSetting("share.assignment.interval.ms", "group.share.assignment.interval.ms", TypeInt, "1000"),
-	unsupportedGroupSetting("share.auto.offset.reset", "", TypeString, "latest"),
-	unsupportedGroupSetting("share.delivery.count.limit", "group.share.delivery.count.limit", TypeInt, "5"),
-	unsupportedGroupSetting("share.heartbeat.interval.ms", "group.share.heartbeat.interval.ms", TypeInt, "5000"),
-	unsupportedGroupSetting("share.isolation.level", "", TypeString, "read_uncommitted"),
-	unsupportedGroupSetting("share.partition.max.record.locks", "group.share.partition.max.record.locks", TypeInt, "2000"),
-	unsupportedGroupSetting("share.record.lock.duration.ms", "group.share.record.lock.duration.ms", TypeInt, "30000"),
-	unsupportedGroupSetting("share.renew.acknowledge.enable", "", TypeBool, "true"),
-	unsupportedGroupSetting("share.session.timeout.ms", "group.share.session.timeout.ms", TypeInt, "45000"),
 	unsupportedGroupSetting("streams.assignment.interval.ms", "group.streams.assignment.interval.ms", TypeInt, "1000"),
 	unsupportedGroupSetting("streams.assignor.name", "group.streams.assignors", TypeString, "sticky"),
 	unsupportedGroupSetting("streams.heartbeat.interval.ms", "group.streams.heartbeat.interval.ms", TypeInt, "5000"),
@@ -49,12 +38,12 @@ var groupSettingTable = []Setting{
 	unsupportedGroupSetting("streams.num.standby.replicas", "group.streams.num.standby.replicas", TypeInt, "0"),
 	unsupportedGroupSetting("streams.rack.aware.assignment.tags", "group.streams.rack.aware.assignment.tags", TypeList, ""),
 	unsupportedGroupSetting("streams.session.timeout.ms", "group.streams.session.timeout.ms", TypeInt, "45000"),
-}
+})
 
-// unsupportedGroupSetting is a setting of share groups or streams groups, which this version does not have.
+// unsupportedGroupSetting is a setting of streams groups, which this version does not have.
 func unsupportedGroupSetting(name, broker string, kind SettingType, defaultValue string) Setting {
 	return Setting{Name: name, Broker: broker, Type: kind, Default: defaultValue, min: math.Inf(-1), max: unbounded,
-		Doc: "For share groups and streams groups, which do not exist here yet."}
+		Doc: "For streams groups, which do not exist here yet."}
 }
 
 // SettingsOfGroups returns all settings of groups sorted by name. The slice is shared and must not be changed.

@@ -75,6 +75,13 @@ func find(table []Setting, name string) (*Setting, bool) {
 	return nil, false
 }
 
+// sortedSettings joins tables and sorts them by name.
+func sortedSettings(tables ...[]Setting) []Setting {
+	table := slices.Concat(tables...)
+	slices.SortFunc(table, func(a, b Setting) int { return strings.Compare(a.Name, b.Name) })
+	return table
+}
+
 // Settings returns all settings sorted by name. The slice is shared and must not be changed.
 func Settings() []Setting { return settingTable }
 

@@ -23,6 +23,7 @@ var features = []feature{
 	{"metadata.version", 33, 33, metadata.MinLevel},
 	{"eligible.leader.replicas.version", 0, 1, metadata.MinLevel},
 	{"group.version", 0, 1, metadata.ConsumerGroupsLevel},
+	{"share.version", 0, 2, metadata.ShareGroupsLevel},
 	{"transaction.version", 0, 2, metadata.TransactionsLevel},
 }
 
@@ -54,7 +55,7 @@ func handleAPIVersions(h *Handlers, _ context.Context, r *transport.Request) tra
 	resp.ApiKeys = make([]kmsg.ApiVersionsResponseApiKey, 0, len(table))
 	img := h.Metadata.Image() // read once: versions and features must agree
 	for i := range table {
-		if spec := &table[i]; !spec.internal {
+		if spec := &table[i]; !spec.internal && spec.enabled(img) {
 			newest, capped := maxWithoutTransactions[spec.key]
 			if !capped || img != nil && img.Level() >= metadata.TransactionsLevel {
 				newest = spec.max

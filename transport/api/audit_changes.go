@@ -31,6 +31,8 @@ var auditors = map[kmsg.Key]auditor{
 	kmsg.OffsetCommit:              auditOffsetCommit,
 	kmsg.OffsetDelete:              auditOffsetDelete,
 	kmsg.DeleteGroups:              auditDeleteGroups,
+	kmsg.AlterShareGroupOffsets:    auditAlterShareGroupOffsets,
+	kmsg.DeleteShareGroupOffsets:   auditDeleteShareGroupOffsets,
 	kmsg.AlterUserSCRAMCredentials: auditAlterCredentials,
 	kmsg.WriteTxnMarkers:           auditWriteTxnMarkers,
 	kmsg.CreateACLs:                auditCreateACLs,

@@ -53,6 +53,8 @@ func newGuarded(t *testing.T) *guarded {
 	commit.Group = "billing-1"
 	w.Call(9, commit)
 	w.Call(1, joins("billing-1-live", "orders-1"))
+	w.Call(1, &kmsg.ShareGroupHeartbeatRequest{GroupID: "billing-1-share", MemberID: "m", SubscribedTopicNames: []string{"orders-1"}})
+	w.Call(0, alterShareOffsets("billing-1-idle", "orders-1", 0))
 	user, err := newTreasurer()
 	require.NoError(t, err)
 	for _, cmd := range []metadata.Command{user, &metadata.AlterGroupConfigs{Groups: []metadata.GroupConfigChange{
@@ -272,6 +274,11 @@ func questions(topic, group string) map[kmsg.Key][]kmsg.Request {
 	add(0, &kmsg.UnregisterBrokerRequest{BrokerID: 9})
 	add(1, joins(group+"-new", topic))
 	add(1, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{group + "-live"}, IncludeAuthorizedOperations: true})
+	add(1, &kmsg.ShareGroupHeartbeatRequest{GroupID: group + "-share", MemberID: "m", SubscribedTopicNames: []string{topic}})
+	add(1, &kmsg.ShareGroupDescribeRequest{GroupIDs: []string{group + "-share"}, IncludeAuthorizedOperations: true})
+	add(1, describeShareOffsets(group+"-share", topic))
+	add(0, alterShareOffsets(group+"-new", topic, 0))
+	add(0, &kmsg.DeleteShareGroupOffsetsRequest{GroupID: group + "-idle", Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: topic}}})
 	add(1, kmsg.NewPtrListConfigResourcesRequest())
 	described := kmsg.NewPtrDescribeTopicPartitionsRequest()
 	described.Topics = []kmsg.DescribeTopicPartitionsRequestTopic{{Topic: topic}}

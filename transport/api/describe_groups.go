@@ -68,12 +68,7 @@ func handleDescribeGroups(h *Handlers, _ context.Context, r *transport.Request) 
 // v1 adds the type of each member (KIP-1099).
 func handleConsumerGroupDescribe(h *Handlers, _ context.Context, r *transport.Request) transport.Response {
 	req := r.Body.(*kmsg.ConsumerGroupDescribeRequest)
-	named := map[string]int{}
-	names := slices.DeleteFunc(slices.Clone(req.Groups), func(name string) bool {
-		named[name]++
-		return named[name] > maxGroupRepeats
-	})
-	slices.SortStableFunc(names, func(a, b string) int { return min(1, len(a)) - min(1, len(b)) }) // Kafka rejects empty names first
+	names := groupsToDescribe(req.Groups)
 	return wait(func(ctx context.Context) kmsg.Response {
 		responses := h.eachGroup(ctx, r, toDescribe, names, func(i int) kmsg.Request {
 			one := *req
@@ -99,6 +94,17 @@ func handleConsumerGroupDescribe(h *Handlers, _ context.Context, r *transport.Re
 		}
 		return resp
 	})
+}
+
+// groupsToDescribe returns the requested groups in the order of Kafka's response, each at most maxGroupRepeats times.
+func groupsToDescribe(requested []string) []string {
+	named := map[string]int{}
+	names := slices.DeleteFunc(slices.Clone(requested), func(name string) bool {
+		named[name]++
+		return named[name] > maxGroupRepeats
+	})
+	slices.SortStableFunc(names, func(a, b string) int { return min(1, len(a)) - min(1, len(b)) }) // Kafka rejects empty names first
+	return names
 }
 
 // errGroupTopicAuthorization is why a group is not described: the description would name topics that the client may not describe.

@@ -31,12 +31,12 @@ const internalTopicMillis = 5000
 // coordinatorElectionTimeout bounds how long it waits for the election of a transaction coordinator.
 const coordinatorElectionTimeout = 3 * time.Second
 
-// handleFindCoordinator returns the coordinator of each key, creating its internal topic on first use. Share groups are not supported
-// yet; their errors must not be retriable, or clients would hang silently. Keys that Kafka rejects are rejected here too.
+// handleFindCoordinator returns the coordinator of each key, creating its internal topic on first use. Keys that Kafka rejects are
+// rejected here too.
 //
 // v1 adds the type of the key: group or transaction.
 // v4 batches keys (KIP-699).
-// v6 adds share groups (KIP-932).
+// v6 adds share coordinators (KIP-932), which only Kafka's brokers look for.
 func handleFindCoordinator(h *Handlers, _ context.Context, r *transport.Request) transport.Response {
 	req := r.Body.(*kmsg.FindCoordinatorRequest)
 	if req.CoordinatorType == keyTransaction && !h.transactionsEnabled() {
@@ -215,7 +215,7 @@ func checkCoordinatorKey(req *kmsg.FindCoordinatorRequest, key string) error {
 		case !shareKey(key):
 			return apiErrorf(kerr.InvalidRequest, "the key of a share coordinator must be group:topic id:partition")
 		}
-		return apiErrorf(kerr.UnsupportedVersion, "this version has no share groups yet")
+		return apiErrorf(kerr.UnsupportedVersion, "there are no share coordinators: the group coordinator stores the state of a share group")
 	}
 	return apiErrorf(kerr.InvalidRequest, "coordinator type %d is unknown", req.CoordinatorType)
 }

@@ -39,15 +39,24 @@ func (h *Handlers) callCoordinator(ctx context.Context, r *transport.Request, na
 	if r.ClientID != nil {
 		q.ClientID = *r.ClientID
 	}
-	if commit, ok := req.(*kmsg.OffsetCommitRequest); ok {
-		if w, _ := dialect.ReadImportWriter(&commit.UnknownTags); w != nil { // its handler has validated and authorized the field
-			q.ImportEpoch = w.Epoch
-		}
+	switch req := req.(type) {
+	case *kmsg.OffsetCommitRequest:
+		q.ImportEpoch = checkedImportEpoch(&req.UnknownTags)
+	case *kmsg.AlterShareGroupOffsetsRequest:
+		q.ImportEpoch = checkedImportEpoch(&req.UnknownTags)
 	}
 	if h.aclsEnforcedFor(r) {
 		q.Viewer = group.Viewer{Principal: principalOf(r), Host: r.Conn.Host}
 	}
 	return h.Groups.Ask(ctx, at, q)
+}
+
+// checkedImportEpoch returns the import epoch of a request whose handler has validated and authorized that field.
+func checkedImportEpoch(tags *kmsg.Tags) int32 {
+	if w, _ := dialect.ReadImportWriter(tags); w != nil {
+		return w.Epoch
+	}
+	return metadata.NoImport
 }
 
 // partitionOfGroup returns the partition of __consumer_offsets that holds a group; -1 while there is no such topic.
@@ -134,11 +143,11 @@ func handleLeaveGroup(h *Handlers, _ context.Context, r *transport.Request) tran
 }
 
 // mayJoin requires Read on the group and Describe on the subscribed topics.
-func (h *Handlers) mayJoin(r *transport.Request, req *kmsg.ConsumerGroupHeartbeatRequest) error {
-	if !h.authorize(r, toRead, onGroup, req.Group) {
+func (h *Handlers) mayJoin(r *transport.Request, name string, topics []string) error {
+	if !h.authorize(r, toRead, onGroup, name) {
 		return errGroupAuthorization
 	}
-	for _, topic := range req.SubscribedTopicNames {
+	for _, topic := range topics {
 		if !h.authorize(r, toDescribe, onTopic, topic) {
 			return errTopicAuthorization
 		}
@@ -158,7 +167,7 @@ func handleConsumerGroupHeartbeat(h *Handlers, _ context.Context, r *transport.R
 		resp.ErrorCode, resp.ErrorMessage = kerr.UnsupportedVersion.Code, &msg
 		return body(resp)
 	}
-	if err := h.mayJoin(r, req); err != nil {
+	if err := h.mayJoin(r, req.Group, req.SubscribedTopicNames); err != nil {
 		resp := req.ResponseKind().(*kmsg.ConsumerGroupHeartbeatResponse)
 		resp.ErrorCode = code(err)
 		return body(resp)

@@ -21,6 +21,7 @@ import (
 type coordinator struct {
 	mu        sync.Mutex
 	core      *group.Shard
+	image     func() *metadata.Image
 	requested int
 }
 
@@ -28,8 +29,8 @@ type coordinator struct {
 func withGroups(t *testing.T) (*apitest.Cluster, *coordinator) {
 	t.Helper()
 	w := apitest.New(t, 1)
-	c := &coordinator{core: group.NewShard(group.DefaultOptions())}
-	c.core.Loaded(now())
+	c := &coordinator{core: group.NewShard(group.DefaultOptions()), image: w.Image}
+	c.core.Loaded(c.now())
 	w.Handlers.Groups = c
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.CoordinatorKey = "g"
@@ -37,8 +38,8 @@ func withGroups(t *testing.T) (*apitest.Cluster, *coordinator) {
 	return w, c
 }
 
-func now() group.Moment {
-	return group.Moment{Now: time.Now(), Wall: time.Now().UnixMilli(), Image: metadata.NewState().Image()}
+func (c *coordinator) now() group.Moment {
+	return group.Moment{Now: time.Now(), Wall: time.Now().UnixMilli(), Image: c.image()}
 }
 
 func (c *coordinator) Ask(_ context.Context, _ int32, q group.RequestContext) kmsg.Response {
@@ -46,7 +47,7 @@ func (c *coordinator) Ask(_ context.Context, _ int32, q group.RequestContext) km
 	defer c.mu.Unlock()
 	c.requested++
 	q.Ticket = group.Ticket(c.requested)
-	c.core.Handle(now(), &q)
+	c.core.Handle(c.now(), &q)
 	e := c.core.Take()
 	c.core.Apply(e.Records)
 	return e.Answers[0].Response
@@ -65,7 +66,7 @@ func (c *coordinator) Standing(_ context.Context, _ int32, name string) (s group
 func (c *coordinator) History(_ context.Context, _ int32, name string) (h group.History, ok bool) {
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	return c.core.History(now(), name)
+	return c.core.History(c.now(), name)
 }
 
 func commitOf(topic string, partition int32, offset int64) *kmsg.OffsetCommitRequest {

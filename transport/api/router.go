@@ -110,6 +110,9 @@ func (h *Handlers) Lookup(key, version int16, internal bool) (kmsg.Request, tran
 	if spec == nil || spec.internal && !internal {
 		return nil, transport.Refuse
 	}
+	if spec.level > 0 && !spec.enabled(h.Metadata.Image()) {
+		return nil, transport.Refuse
+	}
 	action := transport.Serve
 	if version < spec.min || version > spec.max {
 		if spec.key != kmsg.ApiVersions {

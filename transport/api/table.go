@@ -5,6 +5,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/fsm/metadata"
 	"cordwood/transport"
 )
 
@@ -18,6 +19,8 @@ type apiSpec struct {
 	fromZero bool
 	// internal APIs are served only on the inter-broker listener, and never advertised.
 	internal bool
+	// level is the metadata level below which the API is neither advertised nor served to clients.
+	level int32
 	// acls lists the required ACLs for docs/protocol.md: all of them, with "or" between alternatives. A test compares them with the
 	// handler's behaviour. It is empty only for internal APIs.
 	acls   string
@@ -33,6 +36,11 @@ func (r *apiSpec) advertised() int16 {
 		return 0
 	}
 	return r.min
+}
+
+// enabled reports whether the cluster's metadata level allows the API. img is nil while the node starts.
+func (r *apiSpec) enabled(img *metadata.Image) bool {
+	return r.level == 0 || img != nil && img.Level() >= r.level
 }
 
 // table is sorted by API key. init fills it to avoid an initialization cycle, since handlers read it.
@@ -105,6 +113,18 @@ func init() {
 		{key: kmsg.ConsumerGroupDescribe, max: 1, acls: "describe on group, describe on topic", handle: handleConsumerGroupDescribe},
 		{key: kmsg.ListConfigResources, max: 1, acls: "describe-configs on cluster", handle: handleListConfigResources},
 		{key: kmsg.DescribeTopicPartitions, acls: "describe on topic", handle: handleDescribeTopicPartitions},
+		{key: kmsg.ShareGroupHeartbeat, min: 1, max: 1, level: metadata.ShareGroupsLevel,
+			acls: "read on group, describe on topic", handle: handleShareGroupHeartbeat},
+		{key: kmsg.ShareGroupDescribe, min: 1, max: 1, level: metadata.ShareGroupsLevel,
+			acls: "describe on group, describe on topic", handle: handleShareGroupDescribe},
+		{key: kmsg.ReadShareGroupState, internal: true, handle: handleReadShareGroupState},
+		{key: kmsg.WriteShareGroupState, max: 1, internal: true, handle: handleWriteShareGroupState},
+		{key: kmsg.DescribeShareGroupOffsets, max: 1, level: metadata.ShareGroupsLevel,
+			acls: "describe on group, describe on topic", handle: handleDescribeShareGroupOffsets},
+		{key: kmsg.AlterShareGroupOffsets, level: metadata.ShareGroupsLevel,
+			acls: "read on group, read on topic", handle: handleAlterShareGroupOffsets},
+		{key: kmsg.DeleteShareGroupOffsets, level: metadata.ShareGroupsLevel,
+			acls: "delete on group, read on topic", handle: handleDeleteShareGroupOffsets},
 	}
 	for i := range table {
 		byKey[table[i].key] = &table[i]

@@ -1,5 +1,7 @@
 package dialect
 
+import "cordwood/fsm/group"
+
 // Numbers of the private tagged fields. Kafka's own are far below 10000, and readers skip numbers that they do not know.
 const (
 	TagFetchSequence uint32 = 10000
@@ -64,6 +66,8 @@ const (
 	TagImportChange uint32 = 10151
 	TagImportWriter uint32 = 10152
 	TagMirror       uint32 = 10153
+
+	TagShareState = group.TagShareState // 10175
 )
 
 // privateField documents a private tagged field.
@@ -203,10 +207,18 @@ var fields = []privateField{
 	{TagImportWriter, "Produce", "request", "partition",
 		"JSON: import epoch and expected log end offset. The records are any number of contiguous batches, which keep their offsets. " +
 			"If the log ends elsewhere, the response is OFFSET_OUT_OF_RANGE with the log end offset as its base offset"},
-	{TagImportWriter, "OffsetCommit, DeleteRecords, CreatePartitions, IncrementalAlterConfigs", "request", "", "JSON: import epoch"},
+	{TagImportWriter, "OffsetCommit, AlterShareGroupOffsets, DeleteRecords, CreatePartitions, IncrementalAlterConfigs", "request", "",
+		"JSON: import epoch"},
 	{TagMirror, "AlterPartitionReassignments, ListPartitionReassignments", "both", "",
 		"request, JSON: create, delete, claim, update, resume or hold a mirror; when listing, a mirror's name, or nothing for all; " +
 			"response, JSON: the command's raft index, or the mirrors. Kafka's lists are empty then"},
+
+	{TagShareState, "ReadShareGroupState", "both", "partition",
+		"between nodes; request: 1 to get only the current token and state epoch, and change nothing; response: fencing token int64, " +
+			"leader epoch of the last write int32, loss epoch int32, compact array of the writer's leader epochs int32 and their end offsets int64"},
+	{TagShareState, "WriteShareGroupState", "request", "partition",
+		"between nodes: fencing token int64, sequence number int64, then the loss epoch and leader epochs as in a read. Kafka's fields " +
+			"hold the whole state, not a change"},
 }
 
 const forced = "1: accept the quorum rule with two replicas"
