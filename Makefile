@@ -305,6 +305,11 @@ backup-s3: build ## back up to local MinIO and SeaweedFS servers, also through f
 	@test -n "$(WEED)" || echo "SKIPPED: the tests with SeaweedFS, such as conda-forge's seaweedfs: name its weed program with WEED="
 	$(LOOP) -run TestBackupToS3 -minio "$(MINIO)" -weed "$(WEED)"
 
+.PHONY: tiering
+tiering: build ## tiered storage on real nodes, with kills and store faults, in a directory and in MinIO (MINIO=/path/to/minio)
+	@test -n "$(MINIO)" || echo "SKIPPED: the tests with MinIO, such as conda-forge's minio-server: name it with MINIO="
+	$(LOOP) -run TestTier -minio "$(MINIO)"
+
 .PHONY: backup-kafka
 backup-kafka: build ## back up Kafka 2.3, 2.8, 3.9 and 4.4, and restore each into Cordwood (needs Java and Maven)
 	$(KAFKA) install

@@ -45,14 +45,19 @@ func (l *Log) readFiltered(fetchOffset int64, maxBytes int32, bound int64, minOn
 			return visible, nil
 		}
 		if offset = last.EndOffset(); offset >= bound {
-			if hideMarkers {
-				return gapBatch(fetchOffset, &last), nil
-			}
-			b := record.NewEpochMarker(l.dir.opt.NodeID)
-			record.SetOffset(b, last.LastOffset(), last.LeaderEpoch)
-			return ReadInfo{Spans: []record.Span{memorySpan(b)}, Bytes: int64(len(b)), End: offset, filtered: true}, nil
+			return skipBatch(fetchOffset, &last, hideMarkers, l.dir.opt.NodeID), nil
 		}
 	}
+}
+
+// skipBatch returns a control batch that moves a consumer from fetchOffset to the end of last without a message.
+func skipBatch(fetchOffset int64, last *record.Header, hideMarkers bool, nodeID int32) ReadInfo {
+	if hideMarkers {
+		return gapBatch(fetchOffset, last)
+	}
+	b := record.NewEpochMarker(nodeID)
+	record.SetOffset(b, last.LastOffset(), last.LeaderEpoch)
+	return ReadInfo{Spans: []record.Span{memorySpan(b)}, Bytes: int64(len(b)), End: last.EndOffset(), filtered: true}
 }
 
 // filterSpan returns the consumer-visible batches of a span, or a prefix of them. last is the last batch examined, and lastVisible

@@ -39,6 +39,9 @@ type LogConfig struct {
 	Tiered              bool
 	LocalRetentionMS    int64
 	LocalRetentionBytes int64
+	// CopyDisabled stops uploads. A segment waits for either copy lag; a negative one is never reached. See backlog.go.
+	CopyDisabled            bool
+	CopyLagMS, CopyLagBytes int64
 }
 
 // DefaultLogConfig returns Kafka's defaults.

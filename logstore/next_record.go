@@ -43,9 +43,14 @@ func (f *abortedFilter) skips(l *Log, v *view, b *record.Header) (skip bool, err
 			return false, err
 		}
 	}
-	return slices.ContainsFunc(f.txns, func(t AbortedTxn) bool {
+	return isAborted(f.txns, b), nil
+}
+
+// isAborted reports whether a transactional batch belongs to one of txns.
+func isAborted(txns []AbortedTxn, b *record.Header) bool {
+	return slices.ContainsFunc(txns, func(t AbortedTxn) bool {
 		return t.ProducerID == b.ProducerID && t.FirstOffset <= b.BaseOffset && b.BaseOffset < t.LastOffset
-	}), nil
+	})
 }
 
 func (l *Log) findNext(offset, bound int64, abortedSkips int) (next, timestamp int64, found bool, err error) {

@@ -16,6 +16,14 @@ func (l *Log) RecordsInRead(offset int64, read ReadInfo) int64 {
 	return max(0, end-offset)
 }
 
+// Append adds the result of a Chunk.Read that continues r.
+func (r *ReadInfo) Append(next ReadInfo) {
+	r.Spans = append(r.Spans, next.Spans...)
+	r.Bytes += next.Bytes
+	r.records += next.records
+	r.End, r.Gap, r.filtered = next.End, next.Gap, true
+}
+
 // indexedTail returns a short suffix of a span that was read at offset, starting at or before its last complete batch. It shares the
 // span's reference to the file.
 func (l *Log) indexedTail(offset int64, s record.Span) record.Span {

@@ -243,8 +243,13 @@ func (w *window) at(off int64, n int) ([]byte, error) {
 	return w.buf[off-w.start:][:n], nil
 }
 
-func (w *window) checksum(from, to int64) (uint32, error) {
-	var sum uint32
+func (w *window) checksum(from, to int64) (sum uint32, err error) {
+	err = w.each(from, to, func(part []byte) { sum = crc32.Update(sum, record.Castagnoli, part) })
+	return sum, err
+}
+
+// each calls f with consecutive parts of the bytes [from, to).
+func (w *window) each(from, to int64, f func(part []byte)) error {
 	for from < to {
 		n := min(to-from, int64(len(w.buf)))
 		if have := w.start + int64(w.n) - from; from >= w.start && have > 0 {
@@ -252,12 +257,12 @@ func (w *window) checksum(from, to int64) (uint32, error) {
 		}
 		b, err := w.at(from, int(n))
 		if err != nil {
-			return 0, err
+			return err
 		}
-		sum = crc32.Update(sum, record.Castagnoli, b)
+		f(b)
 		from += n
 	}
-	return sum, nil
+	return nil
 }
 
 // zeros reports whether every byte from off to the end of the file is zero.

@@ -72,7 +72,16 @@ func (l *Log) timeInSegment(v *view, i int, ts, bound int64) (timeInfo, error) {
 	if err != nil {
 		return timeInfo{}, err
 	}
-	w := newWalker(h.f, pos, size)
+	info, err := firstAtTime(h.f, pos, size, ts, v.start, bound)
+	if err != nil {
+		return timeInfo{}, fmt.Errorf("segment %s %w", s.file, err)
+	}
+	return info, nil
+}
+
+// firstAtTime searches the batches in the bytes [pos, size) for the first record in [start, bound) whose timestamp is at least ts.
+func firstAtTime(r io.ReaderAt, pos, size, ts, start, bound int64) (timeInfo, error) {
+	w := newWalker(r, pos, size)
 	defer w.close()
 	for {
 		b, at, err := w.next()
@@ -80,14 +89,14 @@ func (l *Log) timeInSegment(v *view, i int, ts, bound int64) (timeInfo, error) {
 			return timeInfo{}, nil
 		}
 		if err != nil {
-			return timeInfo{}, fmt.Errorf("segment %s at byte %d: %w", s.file, at, err)
+			return timeInfo{}, fmt.Errorf("at byte %d: %w", at, err)
 		}
-		if b.MaxTimestamp < ts || b.EndOffset() <= v.start {
+		if b.MaxTimestamp < ts || b.EndOffset() <= start {
 			continue
 		}
-		info, err := firstInBatch(h.f, &b, at, v.start, func(t int64) bool { return t >= ts })
+		info, err := firstInBatch(r, &b, at, start, func(t int64) bool { return t >= ts })
 		if err != nil {
-			return timeInfo{}, fmt.Errorf("segment %s at byte %d: %w", s.file, at, err)
+			return timeInfo{}, fmt.Errorf("at byte %d: %w", at, err)
 		}
 		if info.found && info.offset < bound {
 			return info, nil
@@ -176,7 +185,17 @@ func (l *Log) maxInSegment(v *view, i int, bound, floor int64) (timeInfo, error)
 	if err != nil {
 		return timeInfo{}, err
 	}
-	w := newWalker(h.f, pos, size)
+	info, err := firstAtMaxTime(h.f, pos, size, floor, v.start, bound)
+	if err != nil {
+		return timeInfo{}, fmt.Errorf("segment %s %w", s.file, err)
+	}
+	return info, nil
+}
+
+// firstAtMaxTime searches the batches in the bytes [pos, size) for the first record in [start, bound) with the greatest timestamp above
+// floor.
+func firstAtMaxTime(r io.ReaderAt, pos, size, floor, start, bound int64) (timeInfo, error) {
+	w := newWalker(r, pos, size)
 	defer w.close()
 	var best record.Header
 	at, has := int64(0), false
@@ -186,7 +205,7 @@ func (l *Log) maxInSegment(v *view, i int, bound, floor int64) (timeInfo, error)
 			break
 		}
 		if err != nil {
-			return timeInfo{}, fmt.Errorf("segment %s at byte %d: %w", s.file, p, err)
+			return timeInfo{}, fmt.Errorf("at byte %d: %w", p, err)
 		}
 		if b.MaxTimestamp > floor && b.Count > 0 {
 			best, at, has, floor = b, p, true, b.MaxTimestamp
@@ -195,9 +214,9 @@ func (l *Log) maxInSegment(v *view, i int, bound, floor int64) (timeInfo, error)
 	if !has {
 		return timeInfo{}, nil
 	}
-	info, err := firstInBatch(h.f, &best, at, v.start, func(t int64) bool { return t >= best.MaxTimestamp })
+	info, err := firstInBatch(r, &best, at, start, func(t int64) bool { return t >= best.MaxTimestamp })
 	if err != nil {
-		return timeInfo{}, fmt.Errorf("segment %s at byte %d: %w", s.file, at, err)
+		return timeInfo{}, fmt.Errorf("at byte %d: %w", at, err)
 	}
 	return info, nil
 }

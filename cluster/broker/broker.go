@@ -15,6 +15,7 @@ import (
 	"cordwood/cluster/audit"
 	"cordwood/cluster/controller"
 	"cordwood/cluster/coordinator"
+	"cordwood/cluster/internal/tier"
 	"cordwood/cluster/loop"
 	"cordwood/cluster/membership"
 	"cordwood/cluster/meter"
@@ -84,6 +85,7 @@ type Broker struct {
 	session      *session
 	expiry       *expiryWatcher
 	replicas     *replica.Manager
+	tier         *tier.Tier // nil without tier.url
 	groups       *coordinator.Coordinator
 	transactions *coordinator.Transactions
 	audit        *audit.Recorder // nil if auditing is disabled
@@ -261,6 +263,7 @@ func (b *Broker) join(starting, running context.Context) error {
 	b.loops.Go(func() { b.applyLoop(running, image) })
 	b.loops.Go(func() { b.newTxnLogs().resolveLoop(running) })
 	b.loops.Go(func() { b.logLimits(running) })
+	b.loops.Go(func() { b.runTier(running) })
 	b.loops.Go(func() { b.handlers.WatchBrokers(running) })
 	b.loops.Go(func() { b.expiry.run(running) })
 	b.loops.Go(func() { b.prober.run(running) })

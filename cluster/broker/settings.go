@@ -186,5 +186,6 @@ func (b *Broker) logConfig(t *metadata.Topic) logstore.LogConfig {
 	cfg.ProducerExpirationMS = b.cfg.Storage.ProducerIDExpiration.Std().Milliseconds()
 	cfg.Internal = metadata.InternalTopic(t.Name)
 	cfg.LocalRetentionMS, cfg.LocalRetentionBytes = e.LocalRetentionMS, e.LocalRetentionBytes
+	cfg.CopyDisabled, cfg.CopyLagMS, cfg.CopyLagBytes = e.RemoteCopyDisable, e.RemoteCopyLagMS, e.RemoteCopyLagBytes
 	return cfg
 }

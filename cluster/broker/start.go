@@ -317,14 +317,18 @@ func (b *Broker) openController() error {
 
 func (b *Broker) openReplicas() error {
 	c := b.cfg.Replication
-	var err error
-	b.replicas, err = replica.NewManager(replica.Options{
+	opt := replica.Options{
 		NodeID: b.cfg.Node.ID, Dir: b.dir, Controller: b.up, Dial: b.dialer(), Config: b.logConfig,
 		LagMax: c.LagTimeMax.Std(), FetchWaitMax: c.FetchWaitMax.Std(), FetchMaxBytes: b.fetchMaxBytes(),
 		Logger: b.log.With("component", "replica"), Registerer: b.registry, Delay: b.delay(), Sure: b.holdsLeaderLease,
 		OnLeadership: b.onLeadership, CleanInterval: b.cfg.Storage.CompactionInterval.Std(), CleanRate: b.cfg.Storage.CompactionRate.Int64(),
 		FollowerReads: c.FollowerReads(), IsolatedWrites: c.IsolatedWrites, OnCommit: b.delays.observeCommit,
-	})
+	}
+	err := b.openTier(&opt)
+	if err != nil {
+		return err
+	}
+	b.replicas, err = replica.NewManager(opt)
 	return err
 }
 

@@ -8,7 +8,6 @@ import (
 
 	"cordwood/cluster/loop"
 	"cordwood/fsm/partition"
-	"cordwood/logstore"
 	"cordwood/logstore/record"
 )
 
@@ -30,7 +29,8 @@ type consumerFetch struct {
 	results []partition.FetchPartitionResult
 	sources []fetchSource
 
-	bytes int64 // in results
+	bytes  int64 // in results
+	remote remoteWait
 }
 
 // fetchSource is the replica that a result was read from.
@@ -63,6 +63,7 @@ func (c *consumerFetch) begin() (enough bool) {
 // await reads again after every change of a partition, until the response is due.
 func (c *consumerFetch) await(ctx context.Context) {
 	w := loop.NewWaker()
+	c.remote.wake = w
 	for _, s := range c.sources { // all are hosted, or the first read would have been enough
 		s.p.park(w)
 	}
@@ -71,7 +72,11 @@ func (c *consumerFetch) await(ctx context.Context) {
 			s.p.unpark(w)
 		}
 	}()
-	timer := time.NewTimer(time.Until(c.deadline))
+	wait := time.Until(c.deadline)
+	if c.awaitsDownload() {
+		wait = max(wait, minRemoteWait)
+	}
+	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	var recheck <-chan time.Time
 	if c.req.Rack != "" && c.m.followerReads() {
@@ -97,7 +102,7 @@ func (c *consumerFetch) await(ctx context.Context) {
 // read updates the results and reports whether the response is due. Unless all is true it skips the partitions in which the consumer is
 // at the high watermark and nothing has changed: usually nearly all of them.
 func (c *consumerFetch) read(all bool) (enough bool) {
-	c.bytes = 0
+	c.bytes, c.remote.pending = 0, false
 	for i := range c.req.Partitions {
 		q, a, s := &c.req.Partitions[i], &c.results[i], &c.sources[i]
 		if !all && s.p.version.Load() == s.version && q.FetchOffset >= a.HighWatermark {
@@ -111,7 +116,7 @@ func (c *consumerFetch) read(all bool) (enough bool) {
 		var urgent bool
 		if s.p != nil {
 			s.version = s.p.version.Load()
-			n, urgent = s.p.read(c.req, q, int64(c.req.MaxBytes)-c.bytes, c.bytes == 0, a)
+			n, urgent = s.p.read(c.req, q, int64(c.req.MaxBytes)-c.bytes, c.bytes == 0, &c.remote, a)
 		}
 		if s.p == nil || a.Err != nil && c.m.find(q.ID) == nil { // also if it was deleted during the wait
 			leader, epoch, err := c.m.notHosted(q.ID)
@@ -125,8 +130,11 @@ func (c *consumerFetch) read(all bool) (enough bool) {
 		c.bytes += n
 		enough = enough || urgent
 	}
-	return enough || c.bytes >= int64(c.req.MinBytes)
+	return enough || c.bytes >= int64(c.req.MinBytes) && !c.awaitsDownload()
 }
+
+// awaitsDownload reports whether the response would be empty although a download is about to provide records.
+func (c *consumerFetch) awaitsDownload() bool { return c.bytes == 0 && c.remote.pending }
 
 func setFetchError(a *partition.FetchPartitionResult, err error) {
 	*a = partition.FetchPartitionResult{ID: a.ID, Err: err, HighWatermark: -1, LastStableOffset: -1, LogStartOffset: -1, LogStartEpoch: -1,
@@ -136,7 +144,7 @@ func setFetchError(a *partition.FetchPartitionResult, err error) {
 // read serves a consumer at most remaining bytes. If first is true the response is still empty, and one batch may exceed every limit.
 // urgent means that the response must not wait for MinBytes.
 func (p *Partition) read(
-	req *partition.FetchRequest, q *partition.FetchPartition, remaining int64, first bool, a *partition.FetchPartitionResult,
+	req *partition.FetchRequest, q *partition.FetchPartition, remaining int64, first bool, remote *remoteWait, a *partition.FetchPartitionResult,
 ) (n int64, now bool) {
 	leader := p.validateFetch(q, req.Committed, a)
 	var follower *partition.Follower
@@ -155,21 +163,13 @@ func (p *Partition) read(
 	}
 	// A client that sends leader epochs (KIP-320) skips control batches itself, and sarama would cross a gap batch one offset per fetch.
 	hideMarkers := req.Legacy && q.CurrentLeaderEpoch < 0
-	read := p.log.ReadVisible
-	if hideMarkers {
-		read = p.log.ReadWithoutMarkers
+	query := recordsQuery{
+		offset: q.FetchOffset, maxBytes: int32(max(0, min(int64(q.MaxBytes), remaining))), bound: bound, minOneBatch: first,
+		hideMarkers: hideMarkers, committed: req.Committed, localOnly: leader == nil,
 	}
-	info, err := read(q.FetchOffset, int32(max(0, min(int64(q.MaxBytes), remaining))), bound, first)
-	if err == nil && hideMarkers && info.Bytes > 0 {
+	info, err := p.readRecords(query, remote)
+	if err == nil && hideMarkers && info.Bytes > 0 && info.End >= p.log.StartOffset() {
 		p.hideTrailingGap(a, info.End)
-	}
-	if err == nil && req.Committed {
-		if a.Aborted, err = p.aborted(q.FetchOffset, info); err != nil {
-			release(info.Spans)
-		}
-	}
-	if err != nil {
-		p.readFailed(err)
 	}
 	if p.deposed(leader) || follower != nil && !p.followerReadValid(follower, err) { // the read may reflect another leader's log
 		if err == nil {
@@ -183,7 +183,7 @@ func (p *Partition) read(
 		setFetchError(a, err)
 		return 0, true
 	}
-	a.Spans, a.Records = info.Spans, p.log.RecordsInRead(q.FetchOffset, info)
+	a.Spans, a.Aborted, a.Records = info.Spans, info.aborted, p.log.RecordsInRead(q.FetchOffset, info.ReadInfo)
 	// A read ends with its segment: waiting would not make this response larger. kafka-go ignores a gap batch that comes after MaxWait.
 	return info.Bytes, info.Gap || info.Bytes > 0 && info.End >= 0 && info.End < bound
 }
@@ -217,13 +217,16 @@ func (p *Partition) validateFetch(q *partition.FetchPartition, committed bool, a
 	}
 	// Read all offsets while still leader: a follower's log may be truncated below them.
 	hw, epoch := leader.HighWatermark(), leader.Epoch()
-	start, end, stable := p.log.StartOffset(), p.log.EndOffset(), min(p.log.LastStableOffset(), hw)
+	start, end, stable := p.logStart(), p.log.EndOffset(), min(p.log.LastStableOffset(), hw)
 	p.mu.Unlock()
 
 	*a = partition.FetchPartitionResult{HighWatermark: hw, LastStableOffset: stable, LogStartOffset: start, LeaderEpoch: epoch, Leader: -1}
 	if q.LastFetchedEpoch >= 0 {
-		at := epochEnd(p.log, q.LastFetchedEpoch)
+		at, err := p.epochEnd(q.LastFetchedEpoch)
 		switch {
+		case err != nil:
+			setFetchError(a, err)
+			return nil
 		case at.Epoch < 0 || q.FetchOffset < start:
 			setFetchError(a, record.ErrOffsetOutOfRange)
 			return nil
@@ -243,19 +246,6 @@ func (p *Partition) validateFetch(q *partition.FetchPartition, committed bool, a
 		return nil
 	}
 	return leader
-}
-
-// aborted lists the transactions whose records a read_committed consumer must skip in a read at offset.
-func (p *Partition) aborted(offset int64, read logstore.ReadInfo) ([]partition.AbortedTransaction, error) {
-	list, err := p.log.AbortedInRead(offset, read)
-	if err != nil {
-		return nil, err
-	}
-	out := make([]partition.AbortedTransaction, 0, len(list))
-	for _, t := range list {
-		out = append(out, partition.AbortedTransaction{ProducerID: t.ProducerID, FirstOffset: t.FirstOffset})
-	}
-	return out, nil
 }
 
 // readFailed marks the log as failed if err shows that it cannot be read any more. Leadership continues after a single failed read,

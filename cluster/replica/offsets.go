@@ -9,13 +9,13 @@ import (
 )
 
 // ListOffsets finds one offset of a partition that this node leads.
-func (m *Manager) ListOffsets(_ context.Context, q partition.ListOffsetsQuery) partition.ListOffsetsResult {
+func (m *Manager) ListOffsets(ctx context.Context, q partition.ListOffsetsQuery) partition.ListOffsetsResult {
 	p := m.find(q.ID)
 	if p == nil {
 		leader, _, err := m.notHosted(q.ID)
 		return noOffset(err, leader)
 	}
-	return p.ListOffset(q)
+	return p.listOffset(ctx, q)
 }
 
 func noOffset(err error, leader int32) partition.ListOffsetsResult {
@@ -25,6 +25,10 @@ func noOffset(err error, leader int32) partition.ListOffsetsResult {
 
 // ListOffset serves one partition of a ListOffsets request.
 func (p *Partition) ListOffset(q partition.ListOffsetsQuery) partition.ListOffsetsResult {
+	return p.listOffset(context.Background(), q)
+}
+
+func (p *Partition) listOffset(ctx context.Context, q partition.ListOffsetsQuery) partition.ListOffsetsResult {
 	leader, v := p.offsetView(q.CurrentLeaderEpoch)
 	if v.err != nil {
 		return noOffset(v.err, leader)
@@ -40,8 +44,11 @@ func (p *Partition) ListOffset(q partition.ListOffsetsQuery) partition.ListOffse
 		return partition.ListOffsetsResult{Offset: offset, Timestamp: ts, LeaderEpoch: epoch, Leader: leader}
 	}
 	switch q.Timestamp {
-	case partition.EarliestTimestamp, partition.EarliestLocalTimestamp:
-		start := p.log.StartOffset()
+	case partition.EarliestTimestamp:
+		start := p.logStart()
+		return at(start, record.NoTimestamp, p.epochAt(start))
+	case partition.EarliestLocalTimestamp:
+		start := max(p.logStart(), p.log.StartOffset())
 		return at(start, record.NoTimestamp, p.log.EpochAt(start))
 	case partition.LatestTimestamp:
 		if !known {
@@ -57,29 +64,27 @@ func (p *Partition) ListOffset(q partition.ListOffsetsQuery) partition.ListOffse
 		}
 		return a
 	case partition.LatestTieredTimestamp, partition.PendingUploadTimestamp:
-		return at(record.NoOffset, record.NoTimestamp, record.NoEpoch) // there is no tiered storage
+		offset, epoch := p.tieredOffset(q.Timestamp)
+		return at(offset, record.NoTimestamp, epoch)
 	}
 	if q.Timestamp < partition.PendingUploadTimestamp {
 		return noOffset(partition.ErrUnsupportedTimestamp, leader)
 	}
-	var (
-		a     = noOffset(nil, leader)
-		found bool
-		err   error
-	)
-	// Search up to the end, to distinguish "not visible yet" from "no such record".
+	var found logstore.TimedOffset
+	var ok bool
+	var err error
 	if q.Timestamp == partition.MaxTimestamp {
-		a.Offset, a.Timestamp, a.LeaderEpoch, found, err = p.log.MaxTime(bound)
-	} else {
-		a.Offset, a.Timestamp, a.LeaderEpoch, found, err = p.log.OffsetForTime(q.Timestamp, v.end)
+		found, ok, err = p.maxTime(ctx, bound)
+	} else { // up to the end, to distinguish "not visible yet" from "no such record"
+		found, ok, err = p.offsetForTime(ctx, q.Timestamp, v.end)
 	}
 	switch {
 	case err != nil:
 		p.readFailed(err)
 		return noOffset(err, leader)
-	case found && a.Offset < bound:
-		return a
-	case found && !known:
+	case ok && found.Offset < bound:
+		return at(found.Offset, found.Timestamp, found.Epoch)
+	case ok && !known:
 		return noOffset(partition.ErrOffsetNotAvailable, leader)
 	}
 	return noOffset(nil, leader)
@@ -87,6 +92,9 @@ func (p *Partition) ListOffset(q partition.ListOffsetsQuery) partition.ListOffse
 
 // unread returns the first record in [readTo, end). With committed it skips aborted records.
 func (p *Partition) unread(readTo, end int64, committed bool) (partition.Left, error) {
+	if left, found := p.unreadRemote(readTo, committed); found {
+		return partition.Left{Next: min(left.Next, end), Time: left.Time}, nil
+	}
 	find := p.log.NextRecord
 	if committed {
 		find = p.log.NextCommittedRecord
@@ -138,16 +146,24 @@ func (m *Manager) EpochEnd(id record.PartitionID, currentLeaderEpoch, requested 
 	if _, v := p.offsetView(currentLeaderEpoch); v.err != nil {
 		return partition.EpochEnd{Epoch: -1, End: -1}, v.err
 	}
-	return epochEnd(p.log, requested), nil
+	return p.epochEnd(requested)
 }
 
 // epochEnd returns the end offset of a leader epoch: undefined for one above all known epochs, the log start offset for one below.
-func epochEnd(log *logstore.Log, requested int32) partition.EpochEnd {
-	if requested == record.NoEpoch || requested > log.LastEpoch() {
-		return partition.EpochEnd{Epoch: -1, End: -1}
+func (p *Partition) epochEnd(requested int32) (partition.EpochEnd, error) {
+	undefined := partition.EpochEnd{Epoch: -1, End: -1}
+	if requested == record.NoEpoch || requested > p.log.LastEpoch() {
+		return undefined, nil
 	}
-	if epoch, end := log.EpochEnd(requested); epoch >= 0 {
-		return partition.EpochEnd{Epoch: epoch, End: end}
+	if epoch, end := p.log.EpochEnd(requested); epoch >= 0 {
+		return partition.EpochEnd{Epoch: epoch, End: end}, nil
 	}
-	return partition.EpochEnd{Epoch: requested, End: log.StartOffset()}
+	r, err := p.remoteRange()
+	switch {
+	case err != nil:
+		return undefined, err
+	case r.empty():
+		return partition.EpochEnd{Epoch: requested, End: r.start}, nil
+	}
+	return r.reader.EpochEnd(context.Background(), p.id, r.rec, requested)
 }

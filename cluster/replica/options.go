@@ -67,6 +67,8 @@ type Options struct {
 	// broker session cannot have expired since. It must be safe for concurrent use. nil means always.
 	Sure func(id record.PartitionID, epoch int32) bool
 
+	// RemoteReader serves consumers below the local log start offset. It is nil on a node without an object store.
+	RemoteReader RemoteReader
 	// RemoteSnapshot reads the producer snapshot of remote.LastObject from the store. It is nil on a node without one.
 	RemoteSnapshot func(ctx context.Context, id record.PartitionID, remote *metadata.RemoteLog) ([]byte, error)
 

@@ -74,6 +74,8 @@ type node interface {
 	// remoteLogOf and tierDeletionPaused read the image that is being applied.
 	remoteLogOf(id record.PartitionID) *metadata.RemoteLog
 	tierDeletionPaused() bool
+	// remoteReader returns Options.RemoteReader, which may be nil.
+	remoteReader() RemoteReader
 	// watchRemote schedules Partition.nextRemoteChange; download queues the download for Partition.restart.
 	watchRemote(p *Partition)
 	download(p *Partition)

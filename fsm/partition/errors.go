@@ -21,6 +21,9 @@ var (
 	ErrSessionNotFound         = errors.New("no such fetch session")                                   // FETCH_SESSION_ID_NOT_FOUND 70
 	ErrSessionEpoch            = errors.New("invalid fetch session epoch")                             // INVALID_FETCH_SESSION_EPOCH 71
 
+	// ErrRemoteRead means that tiered records exist but cannot be read now. The replica stays healthy.
+	ErrRemoteRead = errors.New("cannot read from the object store") // KAFKA_STORAGE_ERROR 56
+
 	// ErrImportOffset rejects an import that expects another log end offset. Nothing was written.
 	ErrImportOffset = errors.New("the log does not end where the import expects") // OFFSET_OUT_OF_RANGE 1
 

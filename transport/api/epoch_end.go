@@ -8,13 +8,14 @@ import (
 	"cordwood/fsm/partition"
 	"cordwood/logstore/record"
 	"cordwood/transport"
+	"cordwood/transport/internal/limit"
 )
 
 // handleOffsetForLeaderEpoch returns the end offset of a leader epoch, so that consumers can detect truncation (KIP-320). Duplicate
 // partitions each get a result.
 //
 // v3 adds the replica id, which is ignored.
-func handleOffsetForLeaderEpoch(h *Handlers, _ context.Context, r *transport.Request) transport.Response {
+func handleOffsetForLeaderEpoch(h *Handlers, ctx context.Context, r *transport.Request) transport.Response {
 	req := r.Body.(*kmsg.OffsetForLeaderEpochRequest)
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
 	img := h.Metadata.Image()
@@ -33,6 +34,9 @@ func handleOffsetForLeaderEpoch(h *Handlers, _ context.Context, r *transport.Req
 			case p.CurrentLeaderEpoch < -1:
 				err = partition.ErrFencedLeaderEpoch
 			default:
+				if topic.Tier != nil {
+					limit.ReleaseSlot(ctx) // the lookup may wait for the object store
+				}
 				end, err = h.Replicas.EpochEnd(record.PartitionID{Topic: topic.ID, Partition: p.Partition}, p.CurrentLeaderEpoch, p.LeaderEpoch)
 			}
 			rp := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()

@@ -52,6 +52,7 @@ var kafkaErrors = []struct {
 	{partition.ErrInvalidAcks, kerr.InvalidRequiredAcks},
 	{partition.ErrOffsetNotAvailable, kerr.OffsetNotAvailable},
 	{partition.ErrQuarantined, kerr.KafkaStorageError},
+	{partition.ErrRemoteRead, kerr.KafkaStorageError},
 	{partition.ErrImportOffset, kerr.OffsetOutOfRange},
 	{partition.ErrPolicy, kerr.PolicyViolation},
 	{partition.ErrUnsupportedTimestamp, kerr.UnsupportedVersion},

@@ -18,7 +18,7 @@ import (
 // v2 adds the isolation level: read_committed returns the last stable offset.
 // v4 adds the leader epoch in request and response; a stale one is fenced (KIP-320).
 // v7 to v11 add one special timestamp after the other, see earliestSpecial (KIP-734, 405, 1005, 1023).
-// v10 adds a timeout for lookups in remote storage, which there is none of.
+// v10 adds a timeout for lookups in remote storage, which is ignored: they end sooner, with a retriable error.
 func handleListOffsets(h *Handlers, ctx context.Context, r *transport.Request) transport.Response {
 	req := r.Body.(*kmsg.ListOffsetsRequest)
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)

@@ -1,0 +1,61 @@
+package broker
+
+import (
+	"context"
+	"fmt"
+
+	"cordwood/cluster/internal/tier"
+	"cordwood/cluster/replica"
+	"cordwood/fsm/metadata"
+	"cordwood/logstore/record"
+)
+
+// openTier sets b.tier if the node has a store, and lets the replicas read from it. It makes no request.
+func (b *Broker) openTier(replicas *replica.Options) error {
+	cfg := b.cfg.Tier
+	if !cfg.On() {
+		return nil
+	}
+	objects, err := openTierStore(cfg, tier.NewPace(cfg.UploadRate.Int64()))
+	if err != nil {
+		return fmt.Errorf("tier.url: %w", err)
+	}
+	b.tier = tier.New(tier.Options{
+		NodeID: b.cfg.Node.ID, Store: objects, Replicas: tierReplicas{b}, Controller: b.controller, Now: b.clock.Checked,
+		CacheBytes: cfg.CacheBytes.Int64(), RetentionInterval: b.cfg.Storage.RetentionCheckInterval.Std(),
+		Logger: b.log.With("component", "tier"),
+	})
+	replicas.RemoteReader, replicas.RemoteSnapshot = b.tier, b.tier.ProducerSnapshot
+	return nil
+}
+
+// runTier runs until ctx ends. A node without a store withdraws the one that it may have reported before its restart.
+func (b *Broker) runTier(ctx context.Context) {
+	if b.tier == nil {
+		b.replicas.SetTierStore("")
+		return
+	}
+	b.tier.Run(ctx)
+}
+
+// tierReplicas implements tier.Replicas.
+type tierReplicas struct{ b *Broker }
+
+func (r tierReplicas) TieredLeader(id record.PartitionID) (tier.Leader, error) {
+	p, err := r.b.replicas.TieredLeader(id)
+	return tier.Leader{ID: id, Topic: p.Topic, LeaderEpoch: p.LeaderEpoch, Remote: p.Remote, Log: p.Log}, err
+}
+
+func (r tierReplicas) CommitManifest(ctx context.Context, p tier.Leader, end int64, endEpoch int32, next metadata.Manifest) error {
+	return r.b.replicas.CommitManifest(ctx, p.ID, tieredLeader(p), end, endEpoch, next)
+}
+
+func (r tierReplicas) CommitLogStart(ctx context.Context, p tier.Leader, start int64) error {
+	return r.b.replicas.CommitLogStart(ctx, p.ID, tieredLeader(p), start)
+}
+
+func (r tierReplicas) SetTierStore(id string) { r.b.replicas.SetTierStore(id) }
+
+func tieredLeader(p tier.Leader) replica.TieredLeader {
+	return replica.TieredLeader{Topic: p.Topic, LeaderEpoch: p.LeaderEpoch, Remote: p.Remote, Log: p.Log}
+}

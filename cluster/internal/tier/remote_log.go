@@ -1,0 +1,224 @@
+package tier
+
+import (
+	"context"
+	"crypto/rand"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+	"strconv"
+	"strings"
+
+	"cordwood/fsm/metadata"
+	"cordwood/logstore"
+	"cordwood/logstore/record"
+	"cordwood/logstore/store"
+)
+
+// Kinds of names in a partition's directory, which are also their extensions.
+const (
+	objectKind   = "object"
+	manifestKind = "manifest"
+)
+
+const (
+	footerGuess = 64 << 10 // holds the footer of a 1 GiB object, so that one request reads it
+	verifyBytes = 8 << 20  // read back with one request
+)
+
+// newName returns a unique name. offset is the base of an object, or the end of a manifest.
+func newName(offset int64, leaderEpoch int32, kind string) string {
+	return fmt.Sprintf("%020d-%d-%s.%s", offset, leaderEpoch, strings.ToLower(rand.Text()[:16]), kind)
+}
+
+// parseName reverses newName.
+func parseName(name string) (offset int64, leaderEpoch int32, kind string, ok bool) {
+	stem, kind, _ := strings.Cut(name, ".")
+	fields := strings.Split(stem, "-")
+	if len(fields) != 3 || kind != objectKind && kind != manifestKind {
+		return 0, 0, "", false
+	}
+	offset, offsetErr := strconv.ParseInt(fields[0], 10, 64)
+	epoch, epochErr := strconv.ParseInt(fields[1], 10, 32)
+	return offset, int32(epoch), kind, offsetErr == nil && epochErr == nil
+}
+
+// isDamage reports whether an object or a manifest is missing or corrupt, as opposed to unreachable.
+func isDamage(err error) bool {
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, logstore.ErrCorruptObject) || errors.Is(err, errCorruptManifest)
+}
+
+// remoteLog is a partition's directory in the store. Its methods use no cache, and their errors name the key.
+type remoteLog struct {
+	store store.Store
+	dir   string
+}
+
+// prefix returns the directory of all partitions of a remote log id.
+func (t *Tier) prefix(logID string) string { return path.Join(t.image().ClusterID(), logID) }
+
+func (t *Tier) remoteLog(logID string, partition int32) remoteLog {
+	return remoteLog{store: t.opt.Store, dir: path.Join(t.prefix(logID), strconv.Itoa(int(partition)))}
+}
+
+func (r remoteLog) key(name string) string { return r.dir + "/" + name }
+
+// named adds the key to an error from decoding. The store names it itself.
+func (r remoteLog) named(name string, err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%s: %w", r.key(name), err)
+}
+
+func (r remoteLog) readManifest(ctx context.Context, name string) (*manifest, error) {
+	b, err := r.store.Get(ctx, r.key(name), maxManifestBytes)
+	if err != nil {
+		return nil, err
+	}
+	m, err := decodeManifest(b, r.key(name))
+	return m, r.named(name, err)
+}
+
+// writeManifest stores a manifest that has objects, and reads it back. It returns the name even with an error.
+func (r remoteLog) writeManifest(ctx context.Context, m *manifest, leaderEpoch int32) (name string, err error) {
+	name = newName(m.objects[len(m.objects)-1].end, leaderEpoch, manifestKind)
+	b := m.encode(r.key(name))
+	if len(b) > maxManifestBytes {
+		return name, fmt.Errorf("%s has too many objects (%d): lower the topic's retention, or raise segment.bytes", r.dir, len(m.objects))
+	}
+	if err := r.store.Put(ctx, r.key(name), b); err != nil {
+		return name, err
+	}
+	_, err = r.readManifest(ctx, name)
+	return name, err
+}
+
+// readTail returns the last n bytes of an object that should have size bytes.
+func (r remoteLog) readTail(ctx context.Context, name string, size, n int64) ([]byte, error) {
+	n = min(n, size)
+	b, err := r.store.GetRange(ctx, r.key(name), size-n, n)
+	if err == nil && int64(len(b)) < n {
+		err = r.named(name, fmt.Errorf("%w: it has fewer than %d bytes", logstore.ErrCorruptObject, size))
+	}
+	return b, err
+}
+
+// readSize returns the size that an object's header states.
+func (r remoteLog) readSize(ctx context.Context, name string) (int64, error) {
+	b, err := r.store.GetRange(ctx, r.key(name), 0, logstore.ObjectHeaderSize)
+	if err != nil {
+		return 0, err
+	}
+	size, err := logstore.DecodeObjectHeader(b)
+	return size, r.named(name, err)
+}
+
+func (r remoteLog) readFooter(ctx context.Context, name string, size int64) (*logstore.ObjectFooter, error) {
+	if size <= 0 {
+		return nil, r.named(name, fmt.Errorf("%w: it is empty", logstore.ErrCorruptObject))
+	}
+	tail, err := r.readTail(ctx, name, size, footerGuess)
+	if err != nil {
+		return nil, err
+	}
+	needed, err := logstore.ObjectFooterSize(tail)
+	if err != nil {
+		return nil, r.named(name, err)
+	}
+	if needed > int64(len(tail)) {
+		if tail, err = r.readTail(ctx, name, size, needed); err != nil {
+			return nil, err
+		}
+	}
+	f, err := logstore.DecodeObjectFooter(tail, size)
+	if err != nil {
+		return nil, r.named(name, err)
+	}
+	if f.Key != r.key(name) {
+		return nil, r.named(name, fmt.Errorf("%w: it was uploaded as %q", logstore.ErrCorruptObject, f.Key))
+	}
+	return f, nil
+}
+
+func (r remoteLog) readChunk(ctx context.Context, name string, info logstore.ChunkInfo) (*logstore.Chunk, error) {
+	b, err := r.store.GetRange(ctx, r.key(name), info.Position, info.Size())
+	if err != nil {
+		return nil, err
+	}
+	c, err := logstore.DecodeChunk(info, b)
+	return c, r.named(name, err)
+}
+
+func (r remoteLog) readSnapshot(ctx context.Context, name string, f *logstore.ObjectFooter) ([]byte, error) {
+	position, size := f.SnapshotRange()
+	b, err := r.store.GetRange(ctx, r.key(name), position, size)
+	if err != nil {
+		return nil, err
+	}
+	return b, r.named(name, f.CheckSnapshot(b))
+}
+
+// verify reads a whole object and checks every byte.
+func (r remoteLog) verify(ctx context.Context, name string, size int64) (*logstore.ObjectFooter, error) {
+	f, err := r.readFooter(ctx, name, size)
+	if err != nil {
+		return nil, err
+	}
+	stated, err := r.readSize(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	if stated != size {
+		return nil, r.named(name, fmt.Errorf("%w: its header states %d bytes instead of %d", logstore.ErrCorruptObject, stated, size))
+	}
+	for rest := f.Chunks; len(rest) > 0; {
+		n := 1
+		for n < len(rest) && rest[n].Position+rest[n].Size()-rest[0].Position <= verifyBytes {
+			n++
+		}
+		if err := r.verifyChunks(ctx, name, rest[:n]); err != nil {
+			return nil, err
+		}
+		rest = rest[n:]
+	}
+	if _, err := r.readSnapshot(ctx, name, f); err != nil {
+		return nil, err
+	}
+	return f, nil
+}
+
+// verifyChunks checks adjacent chunks with one request.
+func (r remoteLog) verifyChunks(ctx context.Context, name string, chunks []logstore.ChunkInfo) error {
+	first, last := chunks[0], chunks[len(chunks)-1]
+	b, err := r.store.GetRange(ctx, r.key(name), first.Position, last.Position+last.Size()-first.Position)
+	if err != nil {
+		return err
+	}
+	for _, info := range chunks {
+		n := min(info.Size(), int64(len(b)))
+		if _, err := logstore.DecodeChunk(info, b[:n]); err != nil {
+			return r.named(name, err)
+		}
+		b = b[n:]
+	}
+	return nil
+}
+
+// ProducerSnapshot returns the producer state at the remote end, for a replica that restarts there. It does not need the manifest.
+func (t *Tier) ProducerSnapshot(ctx context.Context, id record.PartitionID, rec *metadata.RemoteLog) ([]byte, error) {
+	r, name := t.remoteLog(rec.ID, id.Partition), path.Base(rec.LastObject)
+	size, err := r.readSize(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	f, err := r.readFooter(ctx, name, size)
+	if err != nil {
+		return nil, err
+	}
+	if f.End != rec.End {
+		return nil, r.named(name, fmt.Errorf("%w: it ends at offset %d instead of %d", logstore.ErrCorruptObject, f.End, rec.End))
+	}
+	return r.readSnapshot(ctx, name, f)
+}

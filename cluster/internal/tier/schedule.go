@@ -1,0 +1,251 @@
+package tier
+
+import (
+	"context"
+	"errors"
+	"iter"
+	"slices"
+	"sync"
+	"time"
+
+	"cordwood/logstore"
+	"cordwood/logstore/record"
+)
+
+const (
+	scanInterval = time.Second
+	maxJobs      = 64 // most of them wait for an upload slot or for their commit
+	minBackoff   = time.Second
+	maxBackoff   = 16 * time.Second
+)
+
+// partitionState is what a node remembers of a tiered partition for one leader epoch. Tier.mu guards it.
+type partitionState struct {
+	leaderEpoch int32
+	scan        uint64 // the latest that found this node leading
+
+	cancel          context.CancelFunc // of the running job; nil without one
+	committingSince time.Time          // zero unless the job waits for the controller
+	retentionAt     time.Time          // when the local segments were last checked
+	pendingSince    time.Time          // see Status
+
+	uploadErr, retentionErr error // of the latest job
+	backoff                 time.Duration
+	retryAt                 time.Time
+
+	readErr    error
+	readOffset int64 // of readErr
+}
+
+// work is what is due in a partition.
+type work struct{ retention, deletion, upload bool }
+
+// due decides without I/O.
+func (t *Tier) due(p Leader, backlog logstore.Backlog) (w work) {
+	if p.Remote.Disabling {
+		return w
+	}
+	ready := t.identity.Load().err == nil
+	w.upload = ready && backlog.ReadyBytes > 0 && !p.Log.Config().CopyDisabled && !t.hasGap(p)
+	if t.image().TierDeletionPaused() {
+		return w
+	}
+	e := t.expiry(p, backlog.LocalBytes)
+	w.retention = e.coversAll(p.Remote) || ready && e.coversOldest(p.Remote)
+	w.deletion = ready && deletionDue(p.Remote)
+	return w
+}
+
+// scheduler starts at most one job per partition. Only Tier.schedule's goroutine uses it.
+type scheduler struct {
+	scans   uint64
+	queue   []record.PartitionID
+	running int
+	done    chan record.PartitionID // receives the partition of each job that ends
+	jobs    sync.WaitGroup
+}
+
+// schedule runs jobs until ctx ends. A partition with more work goes to the back of the queue, so that none starves.
+func (t *Tier) schedule(ctx context.Context) {
+	s := &scheduler{done: make(chan record.PartitionID, maxJobs)}
+	defer s.jobs.Wait()
+	tick := time.NewTicker(scanInterval)
+	defer tick.Stop()
+	for {
+		select {
+		case <-ctx.Done():
+			return
+		case <-tick.C:
+			t.scan(s)
+			t.chunks.sweep()
+		case <-t.rescan:
+			t.scan(s)
+		case id := <-s.done:
+			s.running--
+			t.update(id, func(state *partitionState) { state.cancel = nil })
+			if p, err := t.opt.Replicas.TieredLeader(id); err == nil && t.observe(p, p.Log.Backlog(p.Remote.End), s.scans) {
+				s.queue = append(s.queue, id)
+			}
+		}
+		for s.running < maxJobs && len(s.queue) > 0 {
+			t.startJob(ctx, s, s.queue[0])
+			s.queue = s.queue[1:]
+		}
+	}
+}
+
+// leaders yields the tiered partitions that this node leads.
+func (t *Tier) leaders() iter.Seq[Leader] {
+	return func(yield func(Leader) bool) {
+		image := t.image()
+		for id := range image.RemoteLogs() {
+			if rec := image.Partition(id); rec == nil || rec.Leader != t.opt.NodeID {
+				continue
+			}
+			if p, err := t.opt.Replicas.TieredLeader(id); err == nil && !yield(p) {
+				return
+			}
+		}
+	}
+}
+
+// scan queues the partitions that have work, and forgets those that this node no longer leads.
+func (t *Tier) scan(s *scheduler) {
+	s.scans++
+	queued := make(map[record.PartitionID]bool, len(s.queue))
+	for _, id := range s.queue {
+		queued[id] = true
+	}
+	var pending int64
+	for p := range t.leaders() {
+		backlog := p.Log.Backlog(p.Remote.End)
+		if uploads(p) {
+			pending += backlog.ReadyBytes
+		}
+		if t.observe(p, backlog, s.scans) && !queued[p.ID] {
+			s.queue = append(s.queue, p.ID)
+		}
+	}
+	t.counts.pendingBytes.Store(pending)
+
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	for id, state := range t.partitions {
+		switch {
+		case state.scan == s.scans:
+		case state.cancel != nil:
+			state.cancel()
+		default:
+			delete(t.partitions, id)
+		}
+	}
+	s.queue = slices.DeleteFunc(s.queue, func(id record.PartitionID) bool { return t.partitions[id] == nil })
+}
+
+// uploads reports whether the topic's configs allow uploads.
+func uploads(p Leader) bool { return !p.Remote.Disabling && !p.Log.Config().CopyDisabled }
+
+// observe updates a partition's state, and reports whether it needs a job.
+func (t *Tier) observe(p Leader, backlog logstore.Backlog, scan uint64) bool {
+	w, now := t.due(p, backlog), time.Now()
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	state := t.partitions[p.ID]
+	if state != nil && state.leaderEpoch != p.LeaderEpoch && state.cancel != nil {
+		state.cancel() // its commit would be rejected
+		return false
+	}
+	if state == nil || state.leaderEpoch != p.LeaderEpoch {
+		state = &partitionState{leaderEpoch: p.LeaderEpoch}
+		t.partitions[p.ID] = state
+	}
+	state.scan = scan
+	switch {
+	case backlog.ReadyBytes == 0 || !uploads(p):
+		state.pendingSince, state.uploadErr = time.Time{}, nil
+	case state.pendingSince.IsZero():
+		state.pendingSince = now
+	}
+	checkLocal := p.Remote.Start == p.Remote.End && now.Sub(state.retentionAt) >= t.opt.RetentionInterval
+	needed := w != work{} || checkLocal || state.retentionErr != nil
+	return needed && state.cancel == nil && !now.Before(state.retryAt)
+}
+
+func (t *Tier) startJob(ctx context.Context, s *scheduler, id record.PartitionID) {
+	t.update(id, func(state *partitionState) {
+		if state.cancel != nil {
+			return
+		}
+		ctx, cancel := context.WithCancel(ctx)
+		state.cancel, state.retentionAt = cancel, time.Now()
+		s.running++
+		s.jobs.Go(func() {
+			defer cancel()
+			t.runJob(ctx, id)
+			s.done <- id
+		})
+	})
+}
+
+// runJob does what is due in a partition. Each step starts from the record that the previous one has left, and a failed deletion does
+// not prevent the upload.
+func (t *Tier) runJob(ctx context.Context, id record.PartitionID) {
+	step := func(message string, isDue func(Leader, work) bool, run func(context.Context, Leader) error) (ran bool, err error) {
+		p, err := t.opt.Replicas.TieredLeader(id)
+		if err != nil || !isDue(p, t.due(p, p.Log.Backlog(p.Remote.End))) {
+			return false, nil //nolint:nilerr // the next scan forgets a partition that this node does not lead
+		}
+		err = run(ctx, p)
+		if err == nil || ctx.Err() != nil || t.superseded(p) {
+			return true, nil
+		}
+		t.logRepeated(message, err, "topic", p.Topic, "partition", id.Partition)
+		t.reprobe.Wake()
+		return true, err
+	}
+	_, retentionErr := step("failed to apply retention to a tiered partition", t.retentionDue, t.applyRetention)
+	_, deletionErr := step("failed to delete expired objects", func(_ Leader, w work) bool { return w.deletion }, t.deleteExpired)
+	uploaded, uploadErr := step("failed to upload", func(_ Leader, w work) bool { return w.upload }, t.upload)
+	if uploadErr != nil {
+		t.counts.uploadErrors.Add(1)
+	}
+	t.update(id, func(state *partitionState) {
+		state.retentionErr = errors.Join(retentionErr, deletionErr)
+		if uploaded {
+			state.uploadErr = uploadErr
+		}
+		if uploaded && uploadErr == nil {
+			state.pendingSince = time.Time{}
+		}
+		state.planRetry(uploaded && uploadErr == nil)
+	})
+}
+
+func (t *Tier) retentionDue(p Leader, w work) bool {
+	return w.retention || p.Remote.Start == p.Remote.End && !p.Remote.Disabling && !t.image().TierDeletionPaused()
+}
+
+// superseded reports whether a step has failed only because the partition changed under it, by an election or by DeleteRecords.
+func (t *Tier) superseded(p Leader) bool {
+	current, err := t.opt.Replicas.TieredLeader(p.ID)
+	return err != nil || current.LeaderEpoch != p.LeaderEpoch || current.Remote.End != p.Remote.End || current.Remote.Key != p.Remote.Key
+}
+
+// planRetry backs off after a job that has failed and made no progress.
+func (s *partitionState) planRetry(uploaded bool) {
+	if uploaded || s.uploadErr == nil && s.retentionErr == nil {
+		s.backoff = 0
+		return
+	}
+	s.backoff = min(max(2*s.backoff, minBackoff), maxBackoff)
+	s.retryAt = time.Now().Add(s.backoff)
+}
+
+// update changes the state of a partition, if it has one.
+func (t *Tier) update(id record.PartitionID, change func(*partitionState)) {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if state := t.partitions[id]; state != nil {
+		change(state)
+	}
+}

@@ -1,0 +1,299 @@
+package logstore
+
+import (
+	"errors"
+	"fmt"
+	"hash/crc32"
+	"io"
+	"sort"
+
+	"cordwood/logstore/record"
+)
+
+// ErrNothingToUpload means that no segment above an offset is ready: see Backlog.
+var ErrNothingToUpload = errors.New("no closed segment is ready to upload")
+
+// ObjectSpec describes the object that NewObject builds.
+type ObjectSpec struct {
+	Key, Previous string // see ObjectFooter
+	Base          int64  // at or above the log start offset
+	// Further segments are joined while the object has at most MaxBytes, and their newest records are at most MaxSpanMS apart.
+	MaxBytes, MaxSpanMS int64
+}
+
+// ObjectSource reads as the bytes of an object. It keeps no copy of the batches and no file open, so a read fails or returns other
+// bytes after the segments have changed. The footer's checksums detect that.
+type ObjectSource struct {
+	Footer *ObjectFooter
+
+	log    *Log
+	view   *view
+	pieces []objectPiece
+	size   int64
+}
+
+// objectPiece is a range of an object, from memory or from a segment.
+type objectPiece struct {
+	position, size int64 // in the object
+	memory         []byte
+	segment        int // index in the view, if memory is nil
+	filePosition   int64
+}
+
+// NewObject builds an object from spec.Base to the end of a segment that is ready. It reads all batches and verifies their checksums;
+// corruption marks the log as damaged.
+//
+// Errors: ErrNothingToUpload, record.ErrOffsetOutOfRange, ErrDamaged, ErrDirOffline, ErrClosed.
+func (l *Log) NewObject(spec ObjectSpec) (o *ObjectSource, err error) {
+	bound := l.Backlog(spec.Base).readyEnd
+	err = l.withView("upload", func(v *view) error {
+		o, err = l.newObject(v, spec, bound)
+		if err == nil && l.rewrites.Load() != v.rewrites {
+			return errLogChanged
+		}
+		return err
+	})
+	return o, err
+}
+
+func (l *Log) newObject(v *view, spec ObjectSpec, bound int64) (*ObjectSource, error) {
+	if spec.Base < v.start || spec.Base > v.end {
+		return nil, fmt.Errorf("%w: %d is outside of %d to %d", record.ErrOffsetOutOfRange, spec.Base, v.start, v.end)
+	}
+	b := objectBuilder{end: spec.Base, footer: &ObjectFooter{
+		Key: spec.Key, Previous: spec.Previous, Base: spec.Base, CreatedAt: l.dir.wall().UnixMilli(),
+	}}
+	first := v.find(spec.Base)
+	next := first
+	for ; next < len(v.segs)-1 && v.segs[next+1].base <= bound; next++ {
+		fits := b.bytes+v.segs[next].size <= spec.MaxBytes && v.segs[next].maxTS-v.segs[first].maxTS <= spec.MaxSpanMS
+		if b.bytes > 0 && !fits {
+			break
+		}
+		if err := b.addSegment(l, v, next); err != nil {
+			return nil, fmt.Errorf("segment %s: %w", v.segs[next].file, err)
+		}
+	}
+	if b.bytes == 0 {
+		return nil, ErrNothingToUpload
+	}
+	end := v.segs[next].base
+	aborted, err := l.abortedIn(v, spec.Base, end)
+	if err != nil {
+		return nil, err
+	}
+	snapshot, err := l.ProducerSnapshot(end)
+	if err != nil {
+		return nil, err
+	}
+	o := b.finish(end, aborted, snapshot)
+	o.log, o.view = l, v
+	return o, nil
+}
+
+// objectBuilder divides batches into chunks.
+type objectBuilder struct {
+	footer *ObjectFooter
+	pieces [][]objectPiece // the batches of each chunk
+	end    int64           // offset after the last batch
+	bytes  int64           // of all batches
+}
+
+// addSegment adds the batches of segment i that end above the object's base.
+func (b *objectBuilder) addSegment(l *Log, v *view, i int) error {
+	h, err := l.open(v, i)
+	if err != nil {
+		return err
+	}
+	defer h.release()
+	pos, err := l.locate(v, i, h.f, b.end)
+	if err != nil {
+		return err
+	}
+	buf := getBuf(chunkSize)
+	defer putBuf(buf)
+	w := window{r: h.f, buf: (*buf)[:chunkSize], size: v.segs[i].size}
+	for pos < w.size {
+		size, err := b.addBatch(&w, i, pos)
+		if err != nil {
+			return fmt.Errorf("at byte %d: %w", pos, err)
+		}
+		pos += size
+	}
+	if end := v.segs[i].end; b.end != end && end > b.footer.Base {
+		return fmt.Errorf("%w: the batches end at offset %d instead of %d", errCorrupt, b.end, end)
+	}
+	return nil
+}
+
+// addBatch verifies the batch at pos and adds it. It computes the chunk's checksum from the same bytes that it verifies.
+func (b *objectBuilder) addBatch(w *window, segment int, pos int64) (size int64, err error) {
+	if w.size-pos < record.HeaderSize {
+		return 0, record.ErrShortBatch
+	}
+	head, err := w.at(pos, record.HeaderSize)
+	if err != nil {
+		return 0, err
+	}
+	h, err := record.ParseHeader(head)
+	if err != nil {
+		return 0, err
+	}
+	if h.Size() > w.size-pos {
+		return 0, record.ErrShortBatch
+	}
+	if err := b.addOffsets(&h); err != nil {
+		return 0, err
+	}
+	c := b.chunkFor(&h)
+	c.crc = crc32.Update(c.crc, record.Castagnoli, head[:crcStart])
+	var sum uint32
+	err = w.each(pos+crcStart, pos+h.Size(), func(part []byte) {
+		sum = crc32.Update(sum, record.Castagnoli, part)
+		c.crc = crc32.Update(c.crc, record.Castagnoli, part)
+	})
+	if err != nil {
+		return 0, err
+	}
+	if sum != h.CRC {
+		return 0, errCorrupt
+	}
+	c.End = h.EndOffset()
+	c.BatchBytes += h.Size()
+	if h.Count > 0 {
+		c.MaxTimestamp = max(c.MaxTimestamp, h.MaxTimestamp)
+	}
+	b.addPiece(objectPiece{size: h.Size(), segment: segment, filePosition: pos})
+	return h.Size(), nil
+}
+
+// addOffsets checks the fields that a batch's checksum does not cover, and records its leader epoch.
+func (b *objectBuilder) addOffsets(h *record.Header) error {
+	f := b.footer
+	switch {
+	case h.EndOffset() <= b.end || b.bytes > 0 && (h.BaseOffset < b.end || h.LeaderEpoch < f.LastEpoch()):
+		return fmt.Errorf("%w: %s", errCorrupt, corruptOrder)
+	case b.bytes == 0:
+		f.Epochs = []EpochStart{{Epoch: h.LeaderEpoch, Start: f.Base}}
+	case h.LeaderEpoch > f.LastEpoch():
+		f.Epochs = append(f.Epochs, EpochStart{Epoch: h.LeaderEpoch, Start: h.BaseOffset})
+	}
+	b.end = h.EndOffset()
+	return nil
+}
+
+// chunkFor returns the last chunk, or starts one if the batch does not fit.
+func (b *objectBuilder) chunkFor(h *record.Header) *ChunkInfo {
+	f := b.footer
+	n := len(f.Chunks)
+	if n > 0 && f.Chunks[n-1].BatchBytes+h.Size() <= ChunkBytes {
+		return &f.Chunks[n-1]
+	}
+	base := f.Base
+	if n > 0 {
+		base = f.Chunks[n-1].End
+	}
+	f.Chunks = append(f.Chunks, ChunkInfo{Base: base, MaxTimestamp: record.NoTimestamp})
+	b.pieces = append(b.pieces, nil)
+	return &f.Chunks[n]
+}
+
+// addPiece adds a batch to the last chunk's pieces.
+func (b *objectBuilder) addPiece(p objectPiece) {
+	b.bytes += p.size
+	pieces := &b.pieces[len(b.pieces)-1]
+	if n := len(*pieces); n > 0 && (*pieces)[n-1].segment == p.segment {
+		(*pieces)[n-1].size += p.size
+		return
+	}
+	*pieces = append(*pieces, p)
+}
+
+// finish lays out the object. end may lie above the last batch where compaction has left a gap.
+func (b *objectBuilder) finish(end int64, aborted []AbortedTxn, snapshot []byte) *ObjectSource {
+	f := b.footer
+	f.End, f.Chunks[len(f.Chunks)-1].End = end, end
+	o := &ObjectSource{Footer: f}
+	header := make([]byte, ObjectHeaderSize)
+	o.addBytes(header)
+	for i := range f.Chunks {
+		c := &f.Chunks[i]
+		c.Position = o.size
+		for _, p := range b.pieces[i] {
+			o.add(p)
+		}
+		overlapping := abortedOverlapping(aborted, c.Base, c.End)
+		encoded := encodeTxnIndex(overlapping)
+		c.aborted = uint32(len(overlapping))
+		c.crc = crc32.Update(c.crc, record.Castagnoli, encoded)
+		o.addBytes(encoded)
+	}
+	f.snapshotBytes, f.snapshotCRC = uint32(len(snapshot)), crc32.Checksum(snapshot, record.Castagnoli)
+	o.addBytes(snapshot)
+	o.addBytes(f.encode())
+	copy(header, encodeObjectHeader(o.size))
+	return o
+}
+
+// abortedOverlapping returns those of txns, which are sorted by marker, that overlap [from, end).
+func abortedOverlapping(txns []AbortedTxn, from, end int64) (out []AbortedTxn) {
+	first := sort.Search(len(txns), func(i int) bool { return txns[i].LastOffset >= from })
+	for _, t := range txns[first:] {
+		if t.FirstOffset < end {
+			out = append(out, t)
+		}
+		if t.LastStableOffset >= end {
+			break
+		}
+	}
+	return out
+}
+
+func (o *ObjectSource) add(p objectPiece) {
+	p.position = o.size
+	o.pieces = append(o.pieces, p)
+	o.size += p.size
+}
+
+func (o *ObjectSource) addBytes(b []byte) {
+	if len(b) > 0 {
+		o.add(objectPiece{size: int64(len(b)), memory: b})
+	}
+}
+
+// Size returns the size of the object.
+func (o *ObjectSource) Size() int64 { return o.size }
+
+// ReadAt implements io.ReaderAt. It is safe for concurrent use.
+func (o *ObjectSource) ReadAt(b []byte, position int64) (n int, err error) {
+	i := sort.Search(len(o.pieces), func(i int) bool { return o.pieces[i].position+o.pieces[i].size > position })
+	for ; n < len(b); i++ {
+		if i == len(o.pieces) {
+			return n, io.EOF
+		}
+		p := &o.pieces[i]
+		skip := position + int64(n) - p.position
+		part := b[n:min(int64(len(b)), int64(n)+p.size-skip)]
+		if err := o.readPiece(p, part, skip); err != nil {
+			return n, o.log.wrapErr("upload", err)
+		}
+		n += len(part)
+	}
+	return n, nil
+}
+
+func (o *ObjectSource) readPiece(p *objectPiece, b []byte, skip int64) error {
+	if p.memory != nil {
+		copy(b, p.memory[skip:])
+		return nil
+	}
+	if err := o.log.usable(); err != nil {
+		return err
+	}
+	h, err := o.log.open(o.view, p.segment)
+	if err != nil {
+		return err
+	}
+	defer h.release()
+	return readFull(h.f, b, p.filePosition+skip)
+}
