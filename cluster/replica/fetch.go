@@ -144,7 +144,8 @@ func setFetchError(a *partition.FetchPartitionResult, err error) {
 // read serves a consumer at most remaining bytes. If first is true the response is still empty, and one batch may exceed every limit.
 // urgent means that the response must not wait for MinBytes.
 func (p *Partition) read(
-	req *partition.FetchRequest, q *partition.FetchPartition, remaining int64, first bool, remote *remoteWait, a *partition.FetchPartitionResult,
+	req *partition.FetchRequest, q *partition.FetchPartition, remaining int64, first bool, remote *remoteWait,
+	a *partition.FetchPartitionResult,
 ) (n int64, now bool) {
 	leader := p.validateFetch(q, req.Committed, a)
 	var follower *partition.Follower

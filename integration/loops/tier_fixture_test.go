@@ -35,7 +35,8 @@ func startTiered(t *testing.T, nodes int, settings ...string) *tieredCluster {
 func startTieredAt(t *testing.T, nodes int, url string, settings ...string) *tieredCluster {
 	t.Helper()
 	section := strings.Join(append(settings, fmt.Sprintf("url: %q", url)), ", ")
-	opt := harness.Options{Settings: "tier: { " + section + " }\nstorage: { retention_check_interval: 1s }\ntopics: { internal_partitions: 2 }"}
+	opt := harness.Options{Settings: "tier: { " + section + " }\n"}
+	opt.Settings += "storage: { retention_check_interval: 1s }\ntopics: { internal_partitions: 2 }"
 	return &tieredCluster{Cluster: e2e.Start(t, nodes, opt), t: t, store: url}
 }
 

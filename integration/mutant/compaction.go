@@ -30,8 +30,8 @@ var Compaction = []Mutant{
 		{logstore, `err != nil || !h.IsFiller() || h.BaseOffset >= offset`, `err != nil || !h.IsFiller() || h.BaseOffset >= 0`},
 	}},
 	{"tailEmpty", "a consumer gets nothing where only removed records follow", []Edit{
-		{logstore, `b := record.NewEpochMarker(l.dir.opt.NodeID)`, `return ReadInfo{End: -1}, nil
-			b := record.NewEpochMarker(l.dir.opt.NodeID)`},
+		{logstore, `b := record.NewEpochMarker(nodeID)`, `return ReadInfo{End: -1}
+			b := record.NewEpochMarker(nodeID)`},
 	}},
 
 	// Whole: a log that lacks older values must reach the newer ones.

@@ -332,7 +332,8 @@ func (p testPartition) addObject(size int, timestamps ...int64) {
 func (p testPartition) fetch(offset, maxBytes int64) (logstore.ReadInfo, error) {
 	for w := loop.NewWaker(); ; <-w {
 		rec := p.remote()
-		info, _, ready, err := p.tier.Read(p.id, rec, logstore.ChunkRead{Offset: offset, MaxBytes: maxBytes, Bound: rec.End, MinOneBatch: true}, w)
+		q := logstore.ChunkRead{Offset: offset, MaxBytes: maxBytes, Bound: rec.End, MinOneBatch: true}
+		info, _, ready, err := p.tier.Read(p.id, rec, q, w)
 		if ready || err != nil {
 			return info, err
 		}
