@@ -37,6 +37,7 @@ var rules = []rule{
 	{"fsm/assign", "logstore/record", pure},
 	{"fsm/group", "logstore/record fsm/access fsm/clock fsm/metadata fsm/assign", pure},
 	{"fsm/txn", "logstore/record fsm/clock fsm/metadata fsm/partition fsm/group", pure},
+	{"fsm/share", "logstore/record fsm/metadata fsm/partition fsm/group", pure},
 	{"fsm", "fsm/metadata", "it only connects the metadata to raft"},
 
 	{"transport/dialect", "logstore/record fsm/metadata fsm/partition fsm/group fsm/txn",
@@ -46,7 +47,7 @@ var rules = []rule{
 	{"transport/internal/limit", "", "a semaphore does not know what it limits"},
 	{"transport/login", "transport/internal/limit fsm/access", "nodes and their HTTP server check the same credentials with it"},
 	{"transport/api", "transport/internal/limit " +
-		"transport transport/dialect transport/login logstore/record fsm/access fsm/metadata fsm/partition fsm/group fsm/txn",
+		"transport transport/dialect transport/login logstore/record fsm/access fsm/metadata fsm/partition fsm/group fsm/txn fsm/share",
 		"handlers use logs and replicas only through the interfaces in deps.go"},
 	{"transport/api/apitest", "transport transport/api logstore/record fsm/metadata fsm/partition",
 		"tests of handlers run without logs and replicas"},

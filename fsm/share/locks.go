@@ -1,0 +1,55 @@
+package share
+
+import "time"
+
+// Tick ends the locks and back-offs that are due.
+func (p *Partition) Tick(now time.Time) {
+	if p.deadline.IsZero() || now.Before(p.deadline) {
+		return
+	}
+	for i := range p.ranges {
+		switch r := &p.ranges[i]; {
+		case now.Before(r.deadline):
+		case r.state == acquired:
+			p.counts.Expired += r.len()
+			p.retry(now, r)
+		case r.state == backingOff:
+			r.status = status{state: available, deliveries: r.deliveries}
+		}
+	}
+	p.normalize()
+}
+
+// ReleaseMember releases the records of a member whose session has ended.
+func (p *Partition) ReleaseMember(now time.Time, member string) {
+	for i := range p.ranges {
+		if r := &p.ranges[i]; r.state == acquired && r.member == member {
+			p.counts.Released += r.len()
+			p.retry(now, r)
+		}
+	}
+	p.normalize()
+}
+
+// retry ends a failed delivery.
+func (p *Partition) retry(now time.Time, r *offsetRange) {
+	if r.deliveries >= p.settings.DeliveryLimit {
+		p.counts.Exhausted += r.len()
+		p.giveUp(r, exhausted)
+		return
+	}
+	r.status = status{state: available, deliveries: r.deliveries}
+	if wait := p.backoff(r.deliveries); wait > 0 {
+		r.state, r.deadline = backingOff, now.Add(wait)
+	}
+	p.sequence++ // the delivery count
+}
+
+// backoff returns the wait after a record's nth failed delivery.
+func (p *Partition) backoff(n int16) time.Duration {
+	wait := p.settings.Backoff
+	for ; n > 1 && wait < p.settings.BackoffMax; n-- {
+		wait *= 2
+	}
+	return min(wait, p.settings.BackoffMax)
+}

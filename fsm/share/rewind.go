@@ -1,0 +1,61 @@
+package share
+
+import (
+	"math"
+
+	"cordwood/fsm/group"
+)
+
+// After an unsafe election, offsets are reused for other records, and the stored state must not hide those. It stays valid for the prefix
+// that the log of its writer and the new leader's log have in common.
+//
+// If both logs have a leader epoch, they agree up to the lower of its two end offsets: only one leader wrote that epoch, and a replica
+// appends to it only after it has matched everything before. So a snapshot lists its writer's latest epochs, and the newest one that the
+// new log also has gives the prefix. If there is none, nothing is known to be common, and delivery starts again at the log start.
+//
+// The writer's own epoch alone is not enough. A new leader that never saw it may have kept an uncommitted tail of an earlier epoch, which
+// the writer had overwritten (KIP-279). Its log then differs below the offset where it says that the writer's epoch would begin.
+
+// recentEpochs returns the latest epochs of the leader's log, newest first. The current one has no end yet.
+func recentEpochs(log Log, current int32, logStart int64) ([]group.ShareEpochEnd, error) {
+	epochs := []group.ShareEpochEnd{{Epoch: current, End: math.MaxInt64}}
+	for newer := current; newer > 0 && len(epochs) < group.MaxShareEpochs; {
+		older, err := log.EpochEnd(newer - 1)
+		if err != nil {
+			return nil, err
+		}
+		if older.End <= logStart {
+			break
+		}
+		epochs = append(epochs, group.ShareEpochEnd{Epoch: older.Epoch, End: older.End})
+		newer = older.Epoch
+	}
+	return epochs, nil
+}
+
+// commonPrefix returns an offset below which log has the records that the stored state refers to.
+func commonPrefix(log Log, stored group.ShareReadResult) (int64, error) {
+	if len(stored.Epochs) == 0 {
+		// A reset: an operator chose the start offset while WriteEpoch was current, and nothing has been acknowledged since.
+		own, err := log.EpochEnd(stored.WriteEpoch)
+		return own.End, err
+	}
+	for _, written := range stored.Epochs {
+		own, err := log.EpochEnd(written.Epoch)
+		if err != nil {
+			return 0, err
+		}
+		if own.Epoch == written.Epoch {
+			return min(own.End, written.End), nil
+		}
+	}
+	return 0, nil
+}
+
+// rewind forgets the state from offset on. The next write carries the result together with the new loss epoch.
+func (p *Partition) rewind(offset int64) {
+	kept := p.split(offset)
+	p.ranges = p.ranges[:kept]
+	p.start = min(p.start, offset)
+	p.sequence++
+}
