@@ -299,6 +299,10 @@ doctor: build ## plant faults one by one: doctor must name each; search debug bu
 lost-majority: build ## kill two of three nodes, and compare what the last one and the command line say with golden text
 	$(LOOP) -run TestLostMajority
 
+.PHONY: share-groups
+share-groups: build ## share groups on real nodes: hung consumers, killed leaders and coordinators, power loss, retention, dead letters
+	$(LOOP) -run 'TestShare|ShareGroup|DeadLetters|TestQueue'
+
 .PHONY: backup-s3
 backup-s3: build ## back up to local MinIO and SeaweedFS servers, also through faults, and restore (MINIO=/path/to/minio WEED=/path/to/weed)
 	@test -n "$(MINIO)" || { echo "backup-s3 needs a MinIO server, such as conda-forge's minio-server: name it with MINIO=" >&2; exit 1; }

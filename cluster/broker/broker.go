@@ -15,6 +15,7 @@ import (
 	"cordwood/cluster/audit"
 	"cordwood/cluster/controller"
 	"cordwood/cluster/coordinator"
+	"cordwood/cluster/internal/share"
 	"cordwood/cluster/internal/tier"
 	"cordwood/cluster/loop"
 	"cordwood/cluster/membership"
@@ -88,6 +89,7 @@ type Broker struct {
 	tier         *tier.Tier // nil without tier.url
 	groups       *coordinator.Coordinator
 	transactions *coordinator.Transactions
+	shares       *share.Manager
 	audit        *audit.Recorder // nil if auditing is disabled
 	// subscribers are set before applyLoop starts and never change.
 	subscribers    []subscriber
@@ -259,6 +261,7 @@ func (b *Broker) join(starting, running context.Context) error {
 	b.expiry.applied.Store(image.Index())
 	b.subscribers = []subscriber{
 		{"configs", b.configsChanged}, {"replicas", b.replicas.Apply}, {"groups", b.topicsDeleted}, {"users", b.usersChanged},
+		{"shares", b.shares.Apply},
 	}
 	b.loops.Go(func() { b.applyLoop(running, image) })
 	b.loops.Go(func() { b.newTxnLogs().resolveLoop(running) })
@@ -400,6 +403,9 @@ func (b *Broker) close(clean bool) error {
 	defer cancel()
 	if b.console != nil {
 		b.console.Close()
+	}
+	if b.shares != nil {
+		b.shares.Close()
 	}
 	if b.transactions != nil {
 		b.transactions.Close()

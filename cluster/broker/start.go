@@ -70,6 +70,7 @@ func (b *Broker) open(ctx context.Context) error {
 		return err
 	}
 	b.openTransactions()
+	b.openShares()
 	if err := b.openAudit(); err != nil {
 		return err
 	}
@@ -128,7 +129,7 @@ func (b *Broker) newHandlers() *api.Handlers {
 		Metadata: &metadataView{b.controller, b.up}, Replicas: b.replicas, Controller: b.up.controller,
 		ProducerIDs: newProducerIDs(b.up, b.session.epoch.Load), Peers: peers{b.up}, Groups: b.groups, History: b.history.of,
 		Transactions: b.transactions, TxnPeers: newTxnPeers(b.up), Operations: b.controller,
-		Login:   b.checker(),
+		Login: b.checker(), Shares: b.shares,
 		TxnLogs: b.newTxnLogs(), ImportLogs: b.replicas, SteadyLatency: b.replicas.SteadyLatency,
 		Removed: b.history.lastRemoved, IsolatedFor: b.isolatedFor, SessionExpired: b.expiry.expired,
 	}, api.Options{Logger: b.log.With("component", "api"), Wall: b.wall,

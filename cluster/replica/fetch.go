@@ -44,8 +44,10 @@ func (c *consumerFetch) Wait(ctx context.Context) partition.FetchResult {
 	if !c.begin() {
 		c.await(ctx)
 	}
-	c.m.counts.read.Add(c.bytes)
-	c.countByTopic()
+	if !c.req.Uncounted {
+		c.m.counts.read.Add(c.bytes)
+		c.countByTopic()
+	}
 	if c.req.Rack != "" {
 		c.m.countFollowerReads(c.results)
 	}

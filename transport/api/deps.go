@@ -10,6 +10,7 @@ import (
 	"cordwood/fsm/group"
 	"cordwood/fsm/metadata"
 	"cordwood/fsm/partition"
+	"cordwood/fsm/share"
 	"cordwood/fsm/txn"
 	"cordwood/logstore/record"
 	"cordwood/transport"
@@ -145,6 +146,13 @@ type Transactions interface {
 	Query(ctx context.Context, partition int32, q txn.Query) (txn.Status, error)
 }
 
+// Shares is the partition leaders' side of share groups.
+type Shares interface {
+	// Begin checks a request's share session and applies its acknowledgements, without blocking. A session that it opens is closed when
+	// connection ends.
+	Begin(connection context.Context, req *share.Request) share.Pending
+}
+
 // ProducerIDs hands out producer ids from a block that this node holds, fetching the next in time.
 type ProducerIDs interface {
 	Next(ctx context.Context) (int64, error)
@@ -251,6 +259,7 @@ type Deps struct {
 	// behind another. If nil, only this node is reachable.
 	TxnPeers Peers
 	TxnLogs  TxnLogs // if nil, transactional writes are rejected
+	Shares   Shares  // if nil, ShareFetch and ShareAcknowledge are rejected
 	// ImportLogs may be nil; then an importer cannot delete records.
 	ImportLogs ImportLogs
 	// SteadyLatency returns a topic's time-weighted acknowledgement latency on this node, since its start and in a recent window. May be

@@ -8,6 +8,7 @@ import (
 
 	"cordwood/fsm/metadata"
 	"cordwood/fsm/partition"
+	"cordwood/fsm/share"
 	"cordwood/logstore/record"
 )
 
@@ -58,6 +59,16 @@ var kafkaErrors = []struct {
 	{partition.ErrUnsupportedTimestamp, kerr.UnsupportedVersion},
 	{partition.ErrSessionNotFound, kerr.FetchSessionIDNotFound},
 	{partition.ErrSessionEpoch, kerr.InvalidFetchSessionEpoch},
+
+	// Share sessions and share-partitions.
+	{share.ErrInvalidRequest, kerr.InvalidRequest},
+	{share.ErrRecordState, kerr.InvalidRecordState},
+	{share.ErrSessionNotFound, kerr.ShareSessionNotFound},
+	{share.ErrSessionEpoch, kerr.InvalidShareSessionEpoch},
+	{share.ErrSessionLimit, kerr.ShareSessionLimitReached},
+	{share.ErrUnknownGroup, kerr.UnknownServerError}, // as in Kafka: GROUP_ID_NOT_FOUND in a fetch makes the Java client throw
+	{share.ErrStaleState, kerr.NotLeaderForPartition},
+	{share.ErrCoordinatorUnavailable, kerr.RequestTimedOut},
 
 	// Rejected metadata commands.
 	{metadata.ErrTopicExists, kerr.TopicAlreadyExists},

@@ -31,7 +31,7 @@ func (h *Handlers) isolatedFor(id record.PartitionID) (time.Duration, bool) {
 // noteLeaderUse records that a connection has sent a request that an isolated leader rejects.
 func noteLeaderUse(r *transport.Request) {
 	switch kmsg.Key(r.Key) {
-	case kmsg.Produce, kmsg.Fetch, kmsg.FindCoordinator:
+	case kmsg.Produce, kmsg.Fetch, kmsg.ShareFetch, kmsg.FindCoordinator:
 		connStateOf(r.Conn).usedLeader = true
 	default:
 	}

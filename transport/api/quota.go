@@ -104,7 +104,7 @@ func setThrottleTime(key int16, resp *transport.Response, wait time.Duration) {
 	if typed, ok := resp.Body.(kmsg.SetThrottleResponse); ok {
 		typed.SetThrottle(ms)
 	}
-	if key == kmsg.Fetch.Int16() && len(resp.Pieces) > 0 {
+	if (key == kmsg.Fetch.Int16() || key == kmsg.ShareFetch.Int16()) && len(resp.Pieces) > 0 {
 		binary.BigEndian.PutUint32(resp.Pieces[0].Bytes, uint32(ms)) // an encoded response begins with it
 	}
 }

@@ -1,0 +1,277 @@
+package share
+
+import (
+	"context"
+	"errors"
+	"slices"
+	"time"
+
+	"cordwood/cluster/loop"
+	"cordwood/fsm/partition"
+	"cordwood/fsm/share"
+	"cordwood/logstore/record"
+)
+
+// minBytesPoll is how often a fetch looks again while there are records, but fewer than its MinBytes.
+const minBytesPoll = 20 * time.Millisecond
+
+// prepareFetch authorizes and attaches the session's partitions. The caller holds the group's mutex.
+func (r *request) prepareFetch(req *share.Request, allowed *authorizer) {
+	for _, e := range r.session.entries {
+		if req.Epoch == share.OpenEpoch {
+			r.result(e.id)
+		}
+		err := allowed.check(e.id.Topic)
+		if err == nil {
+			err = e.attach(r.g)
+		}
+		if err != nil {
+			e.detach()
+			r.failFetch(e.id, err)
+		}
+	}
+	if req.Fetch.MaxRecords > 0 && len(r.session.entries) > 0 {
+		r.fetch, r.deadline, r.woken = req.Fetch, time.Now().Add(req.Fetch.MaxWait), loop.NewWaker()
+	}
+}
+
+func (r *request) failFetch(id record.PartitionID, err error) {
+	if errors.Is(err, partition.ErrFencedLeaderEpoch) || errors.Is(err, partition.ErrUnknownLeaderEpoch) {
+		err = partition.ErrNotLeader // the epoch was this node's, not the client's
+	}
+	r.result(id).FetchErr = err
+	r.fetchFailed = true
+}
+
+// superseded reports whether the session has ended or has had a later request. The caller holds the group's mutex.
+func (r *request) superseded() bool { return r.session.closed || r.session.epoch != r.epoch }
+
+// awaitRecords returns when it has acquired records, a partition has failed, or MaxWait has passed.
+func (r *request) awaitRecords(ctx context.Context) {
+	defer r.leave()
+	timeout := time.NewTimer(time.Until(r.deadline))
+	defer timeout.Stop()
+	for ctx.Err() == nil {
+		ready, superseded := r.poll()
+		due := superseded || r.fetchFailed || !time.Now().Before(r.deadline)
+		switch {
+		case len(ready) == 0 && due:
+			return
+		case len(ready) == 0:
+			select {
+			case <-r.woken:
+			case <-timeout.C:
+			case <-ctx.Done():
+			}
+		case !due && !r.hasMinBytes(ctx, ready):
+			r.leave()
+			loop.Sleep(ctx, min(minBytesPoll, time.Until(r.deadline)))
+		default:
+			r.collect(ctx, ready)
+			if r.records > 0 || due {
+				return
+			}
+		}
+	}
+}
+
+// poll returns the share-partitions that may have records, in the order to read them. If there is none, r is now a waiter.
+func (r *request) poll() (ready []*sharePartition, superseded bool) {
+	g, s := r.g, r.session
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	r.stopWaiting()
+	if r.superseded() {
+		return nil, true
+	}
+	s.next %= len(s.entries)
+	for i := range s.entries {
+		e := s.entries[(s.next+i)%len(s.entries)]
+		if e.p == nil {
+			continue // its error is in the response
+		}
+		if err := e.attach(g); err != nil {
+			r.failFetch(e.id, err)
+		} else if e.verified() && e.p.mayDeliver() {
+			ready = append(ready, e.p)
+		}
+	}
+	if len(ready) == 0 {
+		g.waiters = append(g.waiters, r)
+	}
+	return ready, false
+}
+
+func (r *request) stopWaiting() {
+	if i := slices.Index(r.g.waiters, r); i >= 0 {
+		r.g.waiters = slices.Delete(r.g.waiters, i, i+1)
+	}
+}
+
+// leave stops waiting, and passes on any wake-up that r has not used.
+func (r *request) leave() {
+	r.g.mu.Lock()
+	defer r.g.mu.Unlock()
+	r.stopWaiting()
+	if len(r.g.waiters) == 0 {
+		return
+	}
+	if r.superseded() {
+		r.g.woken.Wake() // its partitions are no longer known
+		return
+	}
+	for _, e := range r.session.entries {
+		if e.p != nil {
+			r.g.offer(e.p)
+		}
+	}
+}
+
+// hasMinBytes reports whether the log has MinBytes from the first deliverable offsets on, or enough records to fill the response.
+func (r *request) hasMinBytes(ctx context.Context, ready []*sharePartition) bool {
+	if r.fetch.MinBytes <= 1 {
+		return true
+	}
+	var bytes, offsets int64
+	for _, p := range ready {
+		plan, ok := r.plan(p)
+		if !ok {
+			continue
+		}
+		plan.maxBytes = r.fetch.MinBytes
+		read := p.log(ctx).read(plan)
+		for _, s := range read.Spans {
+			bytes += s.Len
+		}
+		release(read.Spans)
+		offsets += max(0, plan.bound(&read)-plan.first)
+		if read.Err != nil || bytes >= int64(r.fetch.MinBytes) || offsets >= int64(r.fetch.MaxRecords) {
+			return true
+		}
+	}
+	return false
+}
+
+// collect acquires records from one partition after another until the response is full.
+func (r *request) collect(ctx context.Context, ready []*sharePartition) {
+	for _, p := range ready {
+		full := r.records >= int64(r.fetch.MaxRecords) || r.records > 0 && r.bytes >= int64(r.fetch.MaxBytes)
+		if full {
+			return
+		}
+		if err := r.acquireFrom(ctx, p); err != nil {
+			r.failFetch(p.id, err)
+		}
+	}
+}
+
+// plan returns what to read from p for the rest of the response.
+func (r *request) plan(p *sharePartition) (plan readPlan, ok bool) {
+	r.g.mu.Lock()
+	defer r.g.mu.Unlock()
+	if !p.mayDeliver() {
+		return plan, false
+	}
+	plan = readPlan{version: p.version(), committed: r.g.settings.ReadCommitted}
+	plan.first, plan.end = p.state.Wanted(int64(r.fetch.MaxRecords) - r.records)
+	plan.maxBytes = int32(min(int64(r.fetch.MaxBytes)-r.bytes, estimateBytes(plan.end-plan.first, p.bytesPerOffset)))
+	return plan, true
+}
+
+// acquireFrom reads p's log once, and adds what it can acquire to the response.
+func (r *request) acquireFrom(ctx context.Context, p *sharePartition) error {
+	plan, ok := r.plan(p)
+	if !ok {
+		return nil
+	}
+	log := p.log(ctx)
+	read := log.read(plan)
+	if errors.Is(read.Err, record.ErrOffsetOutOfRange) {
+		return p.outOfRange(log, plan)
+	}
+	if read.Err != nil {
+		return read.Err
+	}
+	batches, err := listBatches(&read, plan.end)
+	tooLarge := len(batches) > 0 && r.records > 0 && batches[0].size > int64(r.fetch.MaxBytes)-r.bytes
+	if err != nil || tooLarge {
+		release(read.Spans)
+		return err
+	}
+	acquired := r.acquire(p, plan, &read, batches)
+	spans := selectSpans(read.Spans, batches, acquired)
+	if len(acquired) == 0 {
+		return nil
+	}
+	result := r.result(p.id)
+	result.Acquired, result.Spans = acquired, spans
+	var records, bytes int64
+	for _, a := range acquired {
+		records += a.End - a.First
+	}
+	for _, s := range spans {
+		bytes += s.Len
+	}
+	r.records += records
+	r.bytes += bytes
+	r.g.m.opt.Replicas.CountRead(p.id, bytes, records)
+	return nil
+}
+
+// acquire locks records of the batches that were read.
+func (r *request) acquire(p *sharePartition, plan readPlan, read *partition.FetchPartitionResult, batches []batch) []share.Acquired {
+	offsets := make([]share.Batch, len(batches))
+	for i, b := range batches {
+		offsets[i] = b.Batch
+	}
+	r.g.mu.Lock()
+	defer r.g.mu.Unlock()
+	if r.superseded() || !p.usable() {
+		return nil // nobody would release these locks
+	}
+	defer p.settle()
+	if len(batches) == 0 {
+		p.drained = position{plan.first, plan.version}
+		if plan.first < plan.bound(read) {
+			p.readAgainSoon()
+		}
+		return nil
+	}
+	claim := share.Claim{Member: r.session.member, MaxRecords: int64(r.fetch.MaxRecords) - r.records, Exact: r.fetch.Exact}
+	acquired := p.state.Acquire(time.Now(), claim, plan.first, offsets)
+	p.drained = position{plan.bound(read), plan.version}
+	p.bytesPerOffset = bytesPerOffset(batches)
+	if len(acquired) > 0 {
+		r.lockDuration = r.g.settings.LockDuration
+		r.session.next = slices.Index(r.session.entries, r.session.byID[p.id]) + 1
+	}
+	return acquired
+}
+
+// outOfRange handles a read outside of the log. Either retention has passed it, or a reset has put the start offset beyond the log end,
+// and the group waits for the log to reach it. It takes the group's mutex itself.
+func (p *sharePartition) outOfRange(log replicaLog, plan readPlan) error {
+	logStart, err := log.StartOffset()
+	if err != nil {
+		return err
+	}
+	p.g.mu.Lock()
+	defer p.g.mu.Unlock()
+	p.state.Trim(logStart)
+	p.drained = position{plan.first, plan.version}
+	p.settle()
+	return nil
+}
+
+// rereadInterval is how soon a read is repeated that returned nothing although there are records, as from a slow remote store.
+const rereadInterval = 250 * time.Millisecond
+
+// readAgainSoon undoes p.drained after rereadInterval.
+func (p *sharePartition) readAgainSoon() {
+	time.AfterFunc(rereadInterval, func() {
+		p.g.mu.Lock()
+		defer p.g.mu.Unlock()
+		p.drained = nowhere
+		p.g.offer(p)
+	})
+}
