@@ -107,6 +107,7 @@ var rules = []rule{
 	{"integration/dev", "integration/harness integration/internal/frame integration/internal/wait integration/torture/ " +
 		"transport transport/client transport/console",
 		"it ships with the binary, and injects faults between clients and unchanged nodes"},
+	{"integration/internal/fakes3", "logstore/store", shared},
 	{"integration/internal/frame", "", shared},
 	{"integration/internal/proc", "", shared},
 	{"integration/internal/wait", "", shared},

@@ -38,6 +38,7 @@ type tortureOptions struct {
 
 	transactions  bool
 	followerReads bool
+	tiered        bool
 
 	bootstrap []string
 	commands  torture.Commands
@@ -105,6 +106,7 @@ func newTortureCommand(a *app) *cobra.Command {
 	f.BoolVar(&o.secured, "secured", false, "Let clients use TLS and SASL; certificates and the password change every few seconds")
 	f.BoolVar(&o.transactions, "transactions", false, "Use transactions of both protocol versions, with delayed Produce and EndTxn requests")
 	f.BoolVar(&o.followerReads, "follower-reads", false, "Give nodes and consumers racks, so that consumers fetch from followers")
+	f.BoolVar(&o.tiered, "tiered", false, "Tier every topic that is not compacted, with minimal local retention; adds store faults")
 	f.DurationVar(&o.roundTrip, "round-trip", 0, "Constant round-trip time between the nodes, such as 70ms; faults apply on top of it")
 	f.BoolVar(&o.keep, "keep", false, "Keep the nodes' directories even if the run passes; with --bootstrap, keep the topics")
 	f.StringSliceVar(&o.bootstrap, "bootstrap", nil, "Test this running cluster; the -cmd flags decide which faults are possible")
@@ -153,6 +155,8 @@ func (o *tortureOptions) check() error {
 		return usage("--secured is for nodes that torture starts itself; a running cluster is reached with --user and --ca")
 	case o.secured && o.client != workload.Franz:
 		return usage("--secured: " + workload.ErrPlainOnly.Error())
+	case o.tiered && o.compose != "":
+		return usage("--tiered is for local nodes, or with --bootstrap for nodes that have a tier.url")
 	case o.rate < 0:
 		return usage("--rate must not be negative")
 	}
@@ -203,6 +207,9 @@ func (o *tortureOptions) flags() []string {
 	if o.followerReads {
 		out = append(out, "--follower-reads")
 	}
+	if o.tiered {
+		out = append(out, "--tiered")
+	}
 	if o.secured {
 		out = append(out, "--secured")
 	}
@@ -248,7 +255,7 @@ func (a *app) runTorture(ctx context.Context, o *tortureOptions, cluster *tortur
 	opt := torture.Options{
 		Place: cluster, Duration: o.duration, Faults: o.faults, Period: o.period, Recovery: o.recovery, Session: cluster.session,
 		Seed: o.seed, Processes: o.processes, Rate: o.rate, Client: o.client, Program: buildVersion(), Flags: o.flags(),
-		Progress: a.tortureProgress(), Transactions: o.transactions, FollowerReads: o.followerReads,
+		Progress: a.tortureProgress(), Transactions: o.transactions, FollowerReads: o.followerReads, Tiered: o.tiered,
 	}
 	if o.history != "" {
 		f, ferr := os.Create(o.history)

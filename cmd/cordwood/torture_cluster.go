@@ -45,7 +45,7 @@ func (a *app) newTortureCluster(ctx context.Context, o *tortureOptions) (*tortur
 		c.Place, err = a.tortureCompose(ctx, o, binary, c.dir)
 	} else {
 		c.Place, err = torture.NewProcesses(torture.ProcessOptions{Binary: binary, Dir: c.dir, Nodes: o.nodes, Seed: o.seed, Secured: o.secured,
-			FollowerReads: o.followerReads, RoundTrip: o.roundTrip})
+			FollowerReads: o.followerReads, RoundTrip: o.roundTrip, Tiered: o.tiered})
 	}
 	if err != nil {
 		return nil, errors.Join(err, c.remove())

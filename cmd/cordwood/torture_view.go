@@ -138,6 +138,9 @@ func (v *tortureView) table(w io.Writer, wide bool) {
 func (v *tortureView) segments(w io.Writer) {
 	s := v.Segments
 	fmt.Fprintf(w, "segments rolled: %s\nsegments expired: %s\nsegments compacted: %s\n", s.Rolled, s.Expired, s.Compacted)
+	if s.Tiered != nil {
+		_, _ = fmt.Fprintf(w, "segments tiered: %s\n", s.Tiered)
+	}
 	if v.CompactedUnread > 0 {
 		fmt.Fprintf(w, "not verified: %s that compaction could remove before any client read them\n",
 			count(v.CompactedUnread, "acknowledged record"))

@@ -26,6 +26,8 @@ type Options struct {
 	// Settings are lines of configuration below top-level keys, such as "storage: { segment_bytes: 1MiB }". The key must
 	// not be one that the harness writes itself (node, cluster, listeners, raft, gossip, http, dev_mode).
 	Settings string
+	// NodeSettings returns further such lines for one node. May be nil.
+	NodeSettings func(node int) string
 	// RaftSettings and ClusterSettings are extra "key: value" pairs of these sections, such as "session_timeout: 2s".
 	RaftSettings, ClusterSettings []string
 	// Listeners are more listeners for clients, by name, with their settings, such as "tls: { … }, login: { … }". They advertise localhost,
@@ -186,12 +188,16 @@ func (c *Cluster) configure(n *Node, opt Options, proxies map[string]string) err
 	if opt.Rack != nil {
 		rack = opt.Rack(n.ID)
 	}
+	settings := opt.Settings
+	if opt.NodeSettings != nil {
+		settings += "\n" + opt.NodeSettings(n.ID)
+	}
 	var b bytes.Buffer
 	err := configTemplate.Execute(&b, map[string]any{
 		"ID": n.ID, "DataDir": n.DataDir(), "BootIDFile": n.BootIDFile(), "Join": strings.Join(join, ", "),
 		"Internal": n.Internal, "InternalAdvertise": advertised(n.Internal), "External": n.External,
 		"Raft": n.Raft, "RaftAdvertise": advertised(n.Raft), "Gossip": n.Gossip, "GossipAdvertise": advertised(n.Gossip),
-		"HTTP": n.HTTP, "Settings": opt.Settings, "RaftSettings": opt.RaftSettings, "ClusterSettings": opt.ClusterSettings,
+		"HTTP": n.HTTP, "Settings": settings, "RaftSettings": opt.RaftSettings, "ClusterSettings": opt.ClusterSettings,
 		"Listeners": listeners, "Production": opt.Production, "Pprof": opt.Pprof, "Rack": rack,
 	})
 	if err != nil {

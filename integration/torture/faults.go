@@ -38,6 +38,9 @@ func (r *runner) plan(topics []history.Topic, began time.Time) (*nemesis.Site, *
 	if err != nil || len(choices) == 0 {
 		return nil, nil, err
 	}
+	if !r.opt.Tiered && !slices.Contains(r.opt.Faults, nemesis.StoreClass) { // without a store, "all" does not mean them
+		choices = slices.DeleteFunc(choices, func(c nemesis.Choice) bool { return !c.Named && nemesis.ClassOf(c.Name) == nemesis.StoreClass })
+	}
 	cluster := r.opt.Place.Nemesis()
 	if cluster == nil {
 		return nil, nil, fmt.Errorf("%w: no fault can act on this cluster", nemesis.ErrCannot)

@@ -24,6 +24,8 @@ type ProcessOptions struct {
 	FollowerReads bool
 	// RoundTrip is the constant round-trip time between any two nodes. Faults apply on top of it.
 	RoundTrip time.Duration
+	// Tiered gives the nodes an object store, which faults control.
+	Tiered bool
 }
 
 // Session is the session timeout of a cluster that torture starts: half of the default, so that more elections fit in a run.
@@ -37,11 +39,12 @@ type Processes struct {
 	*harness.Cluster
 	nemeses *nemesis.Processes
 	secured *credentialRotator // nil: clients use neither TLS nor SASL
+	store   objectStore        // nil without ProcessOptions.Tiered
 }
 
 var _ Place = (*Processes)(nil)
 
-// NewProcesses writes the nodes' configurations and starts nothing.
+// NewProcesses writes the nodes' configurations and starts no node.
 func NewProcesses(opt ProcessOptions) (*Processes, error) {
 	o := harness.Options{
 		Binary: opt.Binary, Nodes: opt.Nodes, Dir: opt.Dir, Edges: &harness.EdgeOptions{Seed: opt.Seed, RoundTrip: opt.RoundTrip},
@@ -59,10 +62,15 @@ func NewProcesses(opt ProcessOptions) (*Processes, error) {
 			return nil, err
 		}
 	}
-	if p.Cluster, err = harness.New(o); err != nil {
-		return nil, err
+	if opt.Tiered {
+		if p.store, err = addObjectStore(&o); err != nil {
+			return nil, err
+		}
 	}
-	p.nemeses = nemesis.NewProcesses(p.Cluster)
+	if p.Cluster, err = harness.New(o); err != nil {
+		return nil, errors.Join(err, p.store.close())
+	}
+	p.nemeses = nemesis.NewProcesses(p.Cluster).WithStore(p.store)
 	return p, nil
 }
 
@@ -102,7 +110,7 @@ func (p *Processes) Close() error {
 	if p.secured != nil {
 		p.secured.stop()
 	}
-	return p.Cluster.Close()
+	return errors.Join(p.Cluster.Close(), p.store.close())
 }
 
 // Size implements Place.

@@ -17,7 +17,7 @@ const partitions = 2
 // Sizes that let a run of two minutes roll, expire and compact segments, also with transactions or on a busy machine.
 const (
 	segmentBytes      = 16 << 10
-	smallSegmentBytes = 2 << 10 // of topics that expire or are compacted
+	smallSegmentBytes = 2 << 10 // of topics that expire, are compacted or are tiered
 	retentionBytes    = 6 << 10
 
 	// retainedOffsets is what the checker and the workload rely on. An offset takes less than 90 bytes, so retentionBytes hold twice as
@@ -96,6 +96,10 @@ func settingsOf(t history.Topic, foreign bool) map[string]*string {
 	}
 	if t.Retains > 0 {
 		set["retention.bytes"] = new(fmt.Sprint(retentionBytes))
+	}
+	if t.Tiered {
+		set["remote.storage.enable"], set["local.retention.bytes"] = new("true"), new("1")
+		set["internal.segment.bytes"] = new(fmt.Sprint(smallSegmentBytes))
 	}
 	if t.Compact {
 		compact, ratio, second := "compact", "0.01", "1000"

@@ -40,6 +40,8 @@ type Options struct {
 	Transactions bool
 	// FollowerReads puts the consumers into the racks of the nodes, so that they fetch from followers (KIP-392).
 	FollowerReads bool
+	// Tiered tiers every topic that is not compacted, with minimal local retention. The nodes need an object store.
+	Tiered bool
 }
 
 // Progress is how far a run has got.
@@ -223,6 +225,9 @@ func (r *runner) makeTopics(ctx context.Context) (history.Header, error) {
 	if r.opt.Place.Foreign() {
 		topics = foreignTopics(min(3, nodes))
 	}
+	for i := range topics {
+		topics[i].Tiered = r.opt.Tiered && !topics[i].Compact
+	}
 	h := history.Header{Version: history.Version, Began: time.Now(), Seed: r.opt.Seed, Nodes: nodes,
 		Program: r.opt.Program, Flags: r.opt.Flags,
 		Topics: topics, Keys: keysOf(topics)}
@@ -343,8 +348,8 @@ func (r *runner) check() (*Result, error) {
 	return res, nil
 }
 
-// verdictInconclusive replaces "ok" if no record was acknowledged or no transaction committed: a cluster that rejects every write
-// passes all checks.
+// verdictInconclusive replaces "ok" if no record was acknowledged, no transaction committed, or no record left the nodes for the object
+// store: a cluster that does nothing passes all checks.
 const verdictInconclusive history.Verdict = "inconclusive"
 
 // Judge checks a recorded history, such as one read from a file.
@@ -355,7 +360,8 @@ func Judge(h *history.History) *Result {
 	r.Availability = availabilityOf(h)
 	r.Segments = segmentsOf(h)
 	noCommit := len(r.Transactions) > 0 && r.Transactions["committed"] == 0
-	if r.Report.Exit == history.ExitOK && (r.Report.Acknowledged == 0 || noCommit) {
+	neverTiered := r.Segments.Tiered != nil && r.Segments.Tiered.Happened == "no"
+	if r.Report.Exit == history.ExitOK && (r.Report.Acknowledged == 0 || noCommit || neverTiered) {
 		r.Report.Verdict, r.Report.Exit = verdictInconclusive, history.ExitUnrecovered
 	}
 	if h.Unsettled != "" {

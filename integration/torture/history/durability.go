@@ -108,8 +108,13 @@ func (c *checker) isStored(k int, v *value, r *replica, all []*replica) bool {
 	if v.polled {
 		at = c.logs[k].offset(v.last) // clients saw it there
 	}
-	if at >= 0 && at < r.Start {
-		return c.mayStartAfter(k, at)
+	belowStart := at >= 0 && at < r.Start
+	tiered := c.h.Header.Topics[c.h.Header.Keys[k].Topic].Tiered
+	if tiered && (belowStart || at < 0) && c.mayBeRemote(k, v, at) {
+		return true
+	}
+	if belowStart {
+		return !tiered && c.mayStartAfter(k, at)
 	}
 	if at >= 0 && r.valueAt(at) == v.v {
 		return true
@@ -132,4 +137,10 @@ func (c *checker) isStored(k int, v *value, r *replica, all []*replica) bool {
 		}
 	}
 	return false
+}
+
+// mayBeRemote reports whether a value of a tiered topic is excused from being on a replica. The final read starts at the log start, so
+// it returns what the object store holds. If it did not complete, the run fails for that, and the store's content is unknown.
+func (c *checker) mayBeRemote(k int, v *value, at int64) bool {
+	return v.readAtEnd || c.h.Unsettled != "" || at >= 0 && c.logs[k].expiredAt(at, limit)
 }

@@ -16,7 +16,7 @@ import (
 func oneOfEach() *History {
 	return &History{
 		Header: Header{
-			Version: Version, Began: time.Date(2026, 11, 30, 1, 2, 3, 4, time.UTC), Seed: 7, Nodes: 3, Flags: []string{"--seed", "7"},
+			Version: untieredVersion, Began: time.Date(2026, 11, 30, 1, 2, 3, 4, time.UTC), Seed: 7, Nodes: 3, Flags: []string{"--seed", "7"},
 			Topics:       []Topic{{Name: "a", Replicas: 3, MinISR: 2, Rule: "isr", Durability: "memory", MinAcks: "0", Acks: "all", Repeats: true}},
 			Keys:         []Key{{0, 0}, {0, 1}},
 			Transactions: true,
@@ -78,7 +78,7 @@ func TestFileWithAMissingLineIsRejected(t *testing.T) {
 }
 
 func TestFileOfANewerFormatIsRejected(t *testing.T) {
-	s := strings.Replace(text(t, oneOfEach()), `"version":4`, `"version":5`, 1)
+	s := strings.Replace(text(t, oneOfEach()), `"version":4`, `"version":6`, 1)
 	if _, err := Read(strings.NewReader(s)); !errors.Is(err, ErrNewer) {
 		t.Error(err)
 	}

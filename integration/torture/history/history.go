@@ -1,9 +1,15 @@
 package history
 
-import "time"
+import (
+	"slices"
+	"time"
+)
 
 // Version is the version of the format. Read rejects newer ones, because what they add could change a verdict.
-const Version = 4
+const Version = 5
+
+// untieredVersion is written if no topic is tiered, so that earlier releases can check the history.
+const untieredVersion = 4
 
 // Header is the first line of a history and describes the run.
 type Header struct {
@@ -25,6 +31,11 @@ type Header struct {
 	Subscriptions bool `json:"subscriptions,omitempty"`
 }
 
+// Tiered reports whether some topic is tiered.
+func (h *Header) Tiered() bool {
+	return slices.ContainsFunc(h.Topics, func(t Topic) bool { return t.Tiered })
+}
+
 // Topic has the settings of a topic, which decide its verdict, and how the clients wrote to it.
 type Topic struct {
 	Name       string `json:"name"`
@@ -43,6 +54,9 @@ type Topic struct {
 
 	// Retains is how many of the newest offsets of each partition retention keeps at least; older ones may expire. 0: none expires.
 	Retains int64 `json:"retains,omitempty"`
+
+	// Tiered means that replicas may lack old records, which are in an object store. Only the final read shows that they are.
+	Tiered bool `json:"tiered,omitempty"`
 }
 
 // Key is one partition.

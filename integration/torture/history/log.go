@@ -33,6 +33,7 @@ type value struct {
 	firstAt     int32 // pair at first, or none
 	polled      bool  // by any operation
 	read        bool  // by an operation that was OK
+	readAtEnd   bool  // by the final read
 	acked       bool
 	committed   bool // it must be in the log
 	torn        bool // acknowledged, but a delayed EndTxn request may have aborted it; acked is false
@@ -76,6 +77,9 @@ func (c *checker) readLogs() []*keyLog {
 		for _, mop := range op.Mops {
 			for _, s := range mop.Poll {
 				logs[s.Key].poll(s, int32(i), op.Type == OK)
+				if l := logs[s.Key]; op.Final {
+					l.values[l.byValue[s.Value]].readAtEnd = true
+				}
 			}
 		}
 	}

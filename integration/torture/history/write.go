@@ -20,9 +20,12 @@ type Writer struct {
 	coverage *Coverage // for the last line
 }
 
-// NewWriter writes the header, with the current Version. It buffers all output until Flush or Close.
+// NewWriter writes the header, with the lowest version that can express it. It buffers all output until Flush or Close.
 func NewWriter(out io.Writer, h Header) (*Writer, error) {
-	h.Version = Version
+	h.Version = untieredVersion
+	if h.Tiered() {
+		h.Version = Version
+	}
 	w := &Writer{out: bufio.NewWriterSize(out, 256<<10)}
 	return w, w.put(line{Header: &h}, nil)
 }

@@ -2,6 +2,7 @@ package nemesis
 
 import (
 	"fmt"
+	"slices"
 	"testing"
 	"testing/synctest"
 
@@ -23,7 +24,7 @@ func started(t *testing.T, f *fake, name string) Nemesis {
 }
 
 func TestEveryFaultActsAndIsHealed(t *testing.T) {
-	for _, k := range Kinds() {
+	for _, k := range nodeKinds() {
 		t.Run(k.Name, func(t *testing.T) {
 			for seed := range uint64(20) {
 				synctest.Test(t, func(t *testing.T) {
@@ -58,7 +59,7 @@ func TestEveryFaultActsAndIsHealed(t *testing.T) {
 
 // Each call that a fault makes fails once, while it starts or while it is healed. The cluster must be intact at the end.
 func TestEveryFaultIsHealedAfterAnyError(t *testing.T) {
-	for _, k := range Kinds() {
+	for _, k := range nodeKinds() {
 		t.Run(k.Name, func(t *testing.T) {
 			for at := 1; ; at++ {
 				over := false
@@ -86,7 +87,7 @@ func TestEveryFaultIsHealedAfterAnyError(t *testing.T) {
 func (b *base) free() bool { return b.s.idle() }
 
 func TestHealWithoutStartDoesNothing(t *testing.T) {
-	for _, k := range Kinds() {
+	for _, k := range nodeKinds() {
 		f := newFake(t, 5, 3, 3)
 		n := started(t, f, k.Name)
 		require.NoError(t, n.Heal(t.Context()), k.Name)
@@ -134,4 +135,9 @@ func TestSettleFailsWhileAFaultIsActive(t *testing.T) {
 		require.NoError(t, n.Heal(t.Context()))
 		require.NoError(t, s.Settle(t.Context()))
 	})
+}
+
+// nodeKinds are the faults that act through a Cluster. store_test.go has the others.
+func nodeKinds() []Kind {
+	return slices.DeleteFunc(Kinds(), func(k Kind) bool { return k.Class == StoreClass })
 }

@@ -117,6 +117,17 @@ var kinds = []Kind{
 		Destroys: true, make: func(b base) Nemesis { return &decommission{b} }},
 	{Name: "wipe", Class: "membership", About: "wipe the disk of one node, which joins again", Destroys: true, Media: true,
 		make: func(b base) Nemesis { return &wipe{b} }},
+
+	{Name: "storedown", Class: StoreClass, About: "fail every request of some nodes to the object store (--tiered)",
+		make: storeFaultOf(planStoreDown)},
+	{Name: "storeslow", Class: StoreClass, About: "delay their requests, sometimes beyond the timeout (--tiered)",
+		make: storeFaultOf(planStoreSlow)},
+	{Name: "storelossy", Class: StoreClass, About: "execute their requests, but lose responses (--tiered)",
+		make: storeFaultOf(planStoreLossy)},
+	{Name: "storerot", Class: StoreClass, About: "flip bits in what they read from the object store (--tiered)",
+		make: storeFaultOf(planStoreRot)},
+	{Name: "storeswap", Class: StoreClass, About: "give them another, empty object store, as a failed mount does (--tiered)",
+		make: storeFaultOf(planStoreSwap)},
 }
 
 // Kinds returns all kinds of faults, class by class.

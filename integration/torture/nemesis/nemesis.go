@@ -13,7 +13,7 @@ var ErrCannot = errors.New("impossible here")
 type Nemesis interface {
 	// Name is the fault's name in flags and reports, such as kill.
 	Name() string
-	// Class is the fault's class: process, network, disk, clock or membership.
+	// Class is the fault's class: process, network, disk, clock, membership or store.
 	Class() string
 	// Check reports whether the fault is possible on this cluster. The error wraps ErrCannot.
 	Check() error

@@ -7,6 +7,7 @@ import (
 	"time"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/fakes3"
 	"cordwood/logstore/vfs"
 )
 
@@ -15,8 +16,9 @@ const stopTimeout = 30 * time.Second
 
 // Processes implements Cluster for the child processes of a harness.Cluster.
 type Processes struct {
-	c        *harness.Cluster
-	recovery Whole
+	c         *harness.Cluster
+	recovery  Whole
+	endpoints map[int]*fakes3.Endpoint // of the object store, by node; nil without one
 }
 
 var (

@@ -78,7 +78,7 @@ func TestEveryClassIsDrawnWithinSevenPeriods(t *testing.T) {
 				}
 			}})
 			require.NoError(t, s.Run(t.Context()))
-			require.Len(t, classes, len(Classes()), "seed %d: %v", seed, classes)
+			require.Len(t, classes, len(Classes())-1, "seed %d, without a store: %v", seed, classes)
 		})
 	}
 }
