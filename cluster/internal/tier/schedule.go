@@ -197,7 +197,7 @@ func (t *Tier) runJob(ctx context.Context, id record.PartitionID) {
 		}
 		err = run(ctx, p)
 		if err == nil || ctx.Err() != nil || t.superseded(p) {
-			return true, nil
+			return true, nil //nolint:nilerr // an interrupted step is repeated with the new record, and is no failure
 		}
 		t.logRepeated(message, err, "topic", p.Topic, "partition", id.Partition)
 		t.reprobe.Wake()
