@@ -103,6 +103,8 @@ func brokerConfigsPage() string {
 			meaning = "`" + s.Topic + "` of new topics."
 		} else if s.Topic != "" {
 			meaning = "Default of `" + s.Topic + "`."
+		} else if metadata.BrokerSettingLevel(s.Name) == metadata.ShareGroupsLevel { // the node configuration has no key for it
+			meaning += " If unset: " + code(s.Default) + "."
 		}
 		_, _ = fmt.Fprintf(&b, "| `%s` | %s | %s |\n", s.Name, scope, meaning)
 	}

@@ -57,7 +57,7 @@ func TestRejectsGroupSettingsThatWouldNotHold(t *testing.T) {
 		"two heartbeats in a session":             {session, "10000", heartbeat, "5000"},
 		"two heartbeats in the default session":   {heartbeat, "15001"},
 		"busy heartbeats":                         {heartbeat, "99"},
-		"share groups do not exist":               {"share.isolation.level", "read_committed"},
+		"streams groups do not exist":             {"streams.session.timeout.ms", "50000"},
 	} {
 		require.EqualValues(t, 40, edited(w, groupResource, "g", setting, pairs...), name)
 	}
