@@ -12,7 +12,7 @@ import (
 
 	"cordwood/fsm/metadata"
 	"cordwood/transport"
-	"cordwood/transport/api"
+	"cordwood/transport/api/apitest"
 )
 
 const (
@@ -20,15 +20,9 @@ const (
 	differencesFile   = "../../docs/kafka-differences.tsv"
 )
 
-// servedInPart are APIs that we serve, but not completely until we have share groups.
-var servedInPart = map[string]bool{"FindCoordinator": true}
-
-// notServed reports whether clients cannot use any version of an API, or not completely.
+// notServed reports whether clients cannot use any version of an API.
 func notServed(t *testing.T, name string) bool {
 	t.Helper()
-	if servedInPart[name] {
-		return true
-	}
 	var req kmsg.Request
 	for key := int16(0); key <= kmsg.MaxKey; key++ {
 		if kmsg.NameForKey(key) == name {
@@ -38,7 +32,7 @@ func notServed(t *testing.T, name string) bool {
 	if req == nil {
 		return false
 	}
-	h := api.New(api.Deps{}, api.Options{})
+	h := apitest.New(t, 1).Handlers
 	for v := range req.MaxVersion() + 1 {
 		if _, action := h.Lookup(req.Key(), v, false); action == transport.Serve {
 			return false
@@ -88,7 +82,7 @@ func TestEveryDifferenceFromKafkaHasAReason(t *testing.T) {
 
 func TestAbsentAPIsAreNotServed(t *testing.T) {
 	absent := readExplained(differencesFile).absent
-	h := api.New(api.Deps{}, api.Options{})
+	h := apitest.New(t, 1).Handlers
 	for key := int16(0); key <= kmsg.MaxKey; key++ {
 		name := kmsg.NameForKey(key)
 		req := kmsg.RequestForKey(key)
@@ -119,7 +113,7 @@ func TestOnlyScenariosOfMissingAPIsAreExplainedAsAWhole(t *testing.T) {
 			t.Fatal(err)
 		}
 		for _, s := range steps {
-			if s.API == "" || !notServed(t, s.API) || servedInPart[s.API] {
+			if s.API == "" || !notServed(t, s.API) {
 				t.Errorf("all of %s is listed as different, but its step %q uses %s, which we serve", m.scenario, s.Name, s.API)
 			}
 		}

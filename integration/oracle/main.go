@@ -12,7 +12,7 @@
 //	oracle replay  -b ADDR -fixtures FILE                send recorded requests again; it must be possible to decode
 //	                                                     every response
 //
-// A scenario (files s01_… to s15_…) is a list of steps; a step is one request and its response. PREFIXES selects scenarios by
+// A scenario (files s01_… to s16_…) is a list of steps; a step is one request and its response. PREFIXES selects scenarios by
 // the start of their names, separated by commas. Those of SASL and ACLs (s17_… and s18_…) need a cluster with logins and access
 // rules: -logins ADDR,ADDR selects them instead of the others. The second listener ends logins after four seconds.
 //
@@ -171,7 +171,16 @@ func playAll(to destination, names []string, known differences, atOnce int) []*r
 	runs := make([]*run, len(names))
 	places := make(chan struct{}, atOnce)
 	var wg sync.WaitGroup
+	order := make([]int, 0, len(names))
 	for i, n := range names {
+		if n == awaitsLockExpiry {
+			order = slices.Insert(order, 0, i)
+		} else {
+			order = append(order, i)
+		}
+	}
+	for _, i := range order {
+		n := names[i]
 		places <- struct{}{}
 		wg.Go(func() {
 			defer func() { <-places }()
@@ -224,6 +233,23 @@ func without(response any, keys map[string]bool) any {
 		}
 	}
 	return response
+}
+
+// dropErrorMessages removes the messages from a response. In the APIs of share groups Kafka often sends none where Cordwood names the
+// cause. Listing those steps as differences would hide their error codes from the comparison.
+func dropErrorMessages(response any) {
+	switch v := response.(type) {
+	case map[string]any:
+		delete(v, "ErrorMessage")
+		delete(v, "AcknowledgeErrorMessage")
+		for _, field := range v {
+			dropErrorMessages(field)
+		}
+	case []any:
+		for _, element := range v {
+			dropErrorMessages(element)
+		}
+	}
 }
 
 // An explainedDifference is one line of the file of intended differences.
@@ -300,6 +326,10 @@ func diff(scenario string, want, got []Step, meant []*explainedDifference, verbo
 				fmt.Printf("  %s: was not recorded, response: %v\n", g.Name, g.Answer)
 			}
 			continue
+		}
+		if strings.Contains(g.API, "Share") {
+			dropErrorMessages(w.Answer)
+			dropErrorMessages(g.Answer)
 		}
 		a, b := string(encode(w.Answer)), string(encode(g.Answer))
 		if a == b {

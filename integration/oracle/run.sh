@@ -5,4 +5,4 @@
 set -euo pipefail
 cd "$(dirname "$0")/../.."
 exec go run ./integration/oracle node -bin "${CORDWOOD:-bin/cordwood}" -fixtures integration/testdata/kafka-4.4.0/answers \
-  -only "${ONLY:-01-,02-,03-,04-,05-,06-,07-,08-,09-,10-,11-,12-,13-,14-,15-,17-,18-,19-}" -explained docs/kafka-differences.tsv "$@"
+  -only "${ONLY:-01-,02-,03-,04-,05-,06-,07-,08-,09-,10-,11-,12-,13-,14-,15-,16-,17-,18-,19-}" -explained docs/kafka-differences.tsv "$@"

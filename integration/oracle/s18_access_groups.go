@@ -9,7 +9,7 @@ func init() { accessScenarios["18-access-groups"] = accessGroups }
 // accessGroups asks about groups of which alice has one right each.
 func accessGroups(r *run) {
 	r.node()
-	r.hideEpochs()
+	r.hideShareEpochs()
 	r.unordered("Topics", "Groups", "Coordinators")
 	t := r.createTopic("t", 1)
 	names := r.matrix(kmsg.ACLResourceTypeGroup)
@@ -90,5 +90,37 @@ func accessGroups(r *run) {
 		}
 	}
 	r.requestUnrecorded(2, deleting(names...))
+	r.deleteACLs()
+
+	names = r.matrix(kmsg.ACLResourceTypeGroup)
+	r.createACLs(may("alice", kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, t.name))
+	for _, n := range names {
+		r.setGroup(n, kafkaShareHeartbeat)
+	}
+	free := func(resp kmsg.Response) { resp.(*kmsg.ShareGroupHeartbeatResponse).Assignment = nil }
+	each("a share group member joins", 1, func(g string) kmsg.Request { return joinShareGroup(g, memberA, t.name) }, free)
+	for _, n := range names {
+		r.requestUnrecorded(1, joinShareGroup(n, memberB, t.name))
+	}
+	look := describeShareGroups(names...)
+	look.IncludeAuthorizedOperations = true
+	request("describe share groups with rights", 1, look, func(resp kmsg.Response) {
+		a := resp.(*kmsg.ShareGroupDescribeResponse)
+		for i := range a.Groups {
+			a.Groups[i].Members, a.Groups[i].GroupState = nil, ""
+		}
+	})
+	refused := func(resp kmsg.Response) { resp.(*kmsg.ShareFetchResponse).Topics = nil }
+	each("fetch records as a share group", 2, func(g string) kmsg.Request { return shareFetch(g, memberA, 0, t) }, refused)
+	each("acknowledge without a session", 2,
+		func(g string) kmsg.Request { return shareAcknowledge(g, memberB, 1, t, 0, ackOf(0, 0, accept)) })
+	each("offsets of a share group", 1, func(g string) kmsg.Request { return describeShareOffsets(g) }, func(resp kmsg.Response) {
+		a := resp.(*kmsg.DescribeShareGroupOffsetsResponse)
+		for i := range a.Groups {
+			a.Groups[i].Topics = nil
+		}
+	})
+	each("move the start of a share group", 0, func(g string) kmsg.Request { return alterShareOffsets(g, t.name, 0) })
+	each("delete offsets of a share group", 0, func(g string) kmsg.Request { return deleteShareOffsets(g, t.name) })
 	r.deleteACLs()
 }

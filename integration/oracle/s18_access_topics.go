@@ -130,13 +130,15 @@ func accessTopics(r *run) {
 	request("create partitions", 3, grow)
 
 	r.createACLs(may("alice", kmsg.ACLOperationAll, kmsg.ACLResourceTypeGroup, r.topic("")).prefixed())
-	consumer := r.topic("consumer")
-	r.groupReady(consumer)
+	share, consumer := r.topic("share"), r.topic("consumer")
+	r.groupReady(share, consumer)
 	for i, t := range append(all[:7:7], missing) {
 		member := fmt.Sprintf("AAAAAAAAAAAAAAAAAAA%02dQ", i)
 		request("a consumer subscribes to "+t.name, 1, firstHeartbeat(consumer, member, t.name), unassigned, level)
 		r.requestUnrecorded(1, idleHeartbeat(consumer, member, -1))
 	}
+	request("a share group member subscribes without a right", 1, joinShareGroup(share, memberA, ts[0].name))
+	request("a share group member subscribes to a topic that does not exist", 1, joinShareGroup(share, memberA, missing.name))
 	pattern := firstHeartbeat(consumer, memberB)
 	pattern.SubscribedTopicRegex = kmsg.StringPtr(r.topic("") + ".*")
 	var got kmsg.ConsumerGroupHeartbeatResponse
@@ -178,6 +180,7 @@ func accessTopics(r *run) {
 		forget.Topics = append(forget.Topics, deleteOffsets(g, t.name, 0).Topics...)
 	}
 	request("delete offsets", 0, forget)
+	r.shareTopics(alice, all)
 
 	gone := func(ids bool) *kmsg.DeleteTopicsRequest {
 		req := kmsg.NewPtrDeleteTopicsRequest()
@@ -242,4 +245,37 @@ func brief(resp kmsg.Response) {
 			a.Topics[i].Configs = c[:1]
 		}
 	}
+}
+
+// shareTopics sends the requests of a share group for all topics.
+func (r *run) shareTopics(alice *run, all []topicRef) {
+	g := r.topic("reader")
+	r.groupReady(g)
+	read, acks := shareFetch(g, memberA, 0, all[0], 0), shareAcknowledge(g, memberA, 1, all[0], 0, ackOf(0, 0, accept))
+	offsets, move, forget := describeShareOffsets(g), alterShareOffsets(g, all[0].name, 0), deleteShareOffsets(g)
+	for i, t := range all {
+		if i > 0 {
+			read.Topics = append(read.Topics, shareFetch(g, memberA, 0, t, 0).Topics...)
+			acks.Topics = append(acks.Topics, shareAcknowledge(g, memberA, 1, t, 0, ackOf(0, 0, accept)).Topics...)
+			move.Topics = append(move.Topics, alterShareOffsets(g, t.name, 0).Topics...)
+		}
+		offsets.Groups[0].Topics = append(offsets.Groups[0].Topics, shareOffsetsIn(t.name, 0))
+		forget.Topics = append(forget.Topics, deleteShareOffsets(g, t.name).Topics...)
+	}
+	known := len(all) - 1 // an unknown id is a question of its own: Kafka stumbles over it
+	strange := shareFetch(g, memberA, 0, all[known], 0)
+	r.on(alice, "fetch records of an unknown topic id as a share group", 2, strange)
+	read.Topics, acks.Topics = read.Topics[:known], acks.Topics[:known]
+	r.on(alice, "fetch records as a share group: what is refused", 2, read, func(resp kmsg.Response) {
+		a := resp.(*kmsg.ShareFetchResponse)
+		a.Topics = kept(a.Topics, func(t kmsg.ShareFetchResponseTopic) bool { return t.Partitions[0].ErrorCode == 29 })
+	})
+	r.on(alice, "acknowledge records as a share group: what is refused", 2, acks, func(resp kmsg.Response) {
+		a := resp.(*kmsg.ShareAcknowledgeResponse)
+		a.Topics = kept(a.Topics, func(t kmsg.ShareAcknowledgeResponseTopic) bool { return t.Partitions[0].ErrorCode == 29 })
+	})
+	r.on(alice, "move the start of a share group", 0, move)
+	r.on(alice, "offsets of a share group", 1, offsets)
+	r.on(alice, "all offsets of a share group: topics without a right are left out", 1, describeShareOffsets(g))
+	r.on(alice, "delete offsets of a share group", 0, forget)
 }

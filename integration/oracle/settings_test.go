@@ -42,7 +42,8 @@ func kafkasSettings(t *testing.T, scenario, step string) (names []string) {
 // otherValue returns a legal value of a setting that is not its default.
 func otherValue(t *testing.T, s *metadata.Setting) string {
 	t.Helper()
-	for _, v := range []string{"true", "2", "2000", "2000000", "0.25", "compact", "gzip", "LogAppendTime", "0:1", "false"} {
+	for _, v := range []string{"true", "2", "2000", "2000000", "0.25", "compact", "gzip", "LogAppendTime", "0:1", "false",
+		"earliest", "read_committed", "3000"} {
 		if canonical, err := s.Parse(v); err == nil && canonical != s.Default {
 			return v
 		}
@@ -66,11 +67,15 @@ func TestEverySettingOfKafkaActsOrIsListed(t *testing.T) {
 	}{
 		{"08-describe-configs", "every key of a topic, v4", 37, metadata.LookupSetting, func(configs map[string]string, name string) bool {
 			topic := &metadata.Topic{Configs: configs}
+			if name == metadata.SettingDeadLetterEnable {
+				return true // through Image.DeadLetterTopic, which scenario 16-share-dead-letters covers
+			}
 			return defaults.Effective(topic) != defaults.Effective(nil) || topic.Throttled(name, 1).Has(0)
 		}},
 		{"08-group-configs", "", 22, metadata.LookupGroupSetting,
 			func(configs map[string]string, _ string) bool {
-				return metadata.GroupSettingsOf(configs) != metadata.GroupSettings{}
+				img := metadata.NewState().Image()
+				return metadata.GroupSettingsOf(configs) != metadata.GroupSettings{} || img.ShareSettingsOf(configs) != img.ShareSettingsOf(nil)
 			}},
 	} {
 		names := kafkasSettings(t, kind.scenario, kind.step)
