@@ -144,7 +144,7 @@ tools: build ## run Kafka Connect, Streams, Flink and others against three nodes
 	go run ./integration/tools $(ARGS)
 
 .PHONY: franz-tests
-franz-tests: build ## run franz-go's tests of groups and transactions against three nodes (FAULTS=1 kills one every 20 s)
+franz-tests: build ## run franz-go's tests of groups, share groups and transactions against three nodes (FAULTS=1 kills one every 20 s)
 	go test -C integration/clients -c -o ../../.cache/franz-go.test github.com/twmb/franz-go/pkg/kgo
 	go run -C integration/clients ./franztests -binary "$(CURDIR)/bin/cordwood" -tests "$(CURDIR)/.cache/franz-go.test" \
 	  $(if $(FAULTS),-kill-every 20s) $(ARGS)

@@ -84,6 +84,9 @@ func upgradeFrom(t *testing.T, r release) {
 				require.Equal(t, kerr.UnsupportedVersion.Code, rejected.ErrorCode)
 				require.Contains(t, *rejected.ErrorMessage, "cordwood cluster upgrade")
 			}
+			if to.name == "this" && r.level < metadata.ShareGroupsLevel {
+				requireNoShareGroups(t, n, r.level)
+			}
 			if to.name == "this" && r.level < metadata.GroupsLevel {
 				for _, message := range groupsLevelErrors(t, n, "too-early") {
 					require.Contains(t, message, "cordwood cluster upgrade")
@@ -99,6 +102,7 @@ func upgradeFrom(t *testing.T, r release) {
 		})
 	}
 	abortThenCommit(ctx, t, c)
+	consumeFromShareGroup(ctx, t, c)
 	e2e.RestartAs(t, c.Nodes[0], e2e.Binary(t)) // the new level requires the secret on every raft connection
 	progress()
 	for name, w := range writers {

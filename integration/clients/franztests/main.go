@@ -1,5 +1,5 @@
-// Command franztests runs franz-go's own tests of consumer groups and transactions against three nodes. With -kill-every it also kills one
-// node after another, and starts it again. A test that is skipped counts as failed, and so does a run without tests.
+// Command franztests runs franz-go's own tests of consumer groups, share groups and transactions against three nodes. With -kill-every it
+// also kills one node after another, and starts it again. A test that is skipped counts as failed, and so does a run without tests.
 //
 // The tests are those of the version in go.mod. They create their topics with the settings that a user gets by default.
 package main
@@ -34,7 +34,8 @@ func main() {
 	flag.StringVar(&opt.binary, "binary", "../../bin/cordwood", "path of the cordwood binary")
 	flag.StringVar(&opt.kafka, "kafka", "", "path of the script that runs a real Kafka, to test that instead")
 	flag.StringVar(&opt.tests, "tests", "", "path of the compiled tests of franz-go's package kgo")
-	flag.StringVar(&opt.run, "run", "^(TestGroupETL|TestTxnEtl|TestGroupSimple|TestConsumeRegex|Test848.*)$", "tests to run")
+	flag.StringVar(&opt.run, "run", "^(TestGroupETL|TestTxnEtl|TestGroupSimple|TestConsumeRegex|Test848.*|TestShareGroup.*)$",
+		"tests to run")
 	flag.StringVar(&opt.skip, "skip", "", "tests to leave out")
 	flag.IntVar(&opt.records, "records", 100_000, "records that each group reads")
 	flag.DurationVar(&opt.killEvery, "kill-every", 0, "time between two kills of a node; 0: none")
