@@ -68,6 +68,7 @@ func newGuarded(t *testing.T) *guarded {
 	}
 	g.grant(t, access.Rule{Principal: "User:treasurer", Operation: kmsg.ACLOperationAll, Kind: kmsg.ACLResourceTypeTopic, Name: "orders-1"})
 	w.Handlers.Node.Access.Mode = api.AccessEnforce
+	w.Handlers.Shares = &stubShares{topic: "orders-1"}
 	w.Handlers.Node.Facts = func() dialect.NodeFacts { return dialect.NodeFacts{Files: 6} }
 	w.Handlers.Replicas, w.Handlers.ProducerIDs, w.Handlers.Groups = g.noted, g.noted, listed{groups}
 	return g
@@ -276,6 +277,8 @@ func questions(topic, group string) map[kmsg.Key][]kmsg.Request {
 	add(1, &kmsg.ConsumerGroupDescribeRequest{Groups: []string{group + "-live"}, IncludeAuthorizedOperations: true})
 	add(1, &kmsg.ShareGroupHeartbeatRequest{GroupID: group + "-share", MemberID: "m", SubscribedTopicNames: []string{topic}})
 	add(1, &kmsg.ShareGroupDescribeRequest{GroupIDs: []string{group + "-share"}, IncludeAuthorizedOperations: true})
+	add(2, shareFetchOf(group+"-share"))
+	add(2, shareAcknowledgeOf(group+"-share"))
 	add(1, describeShareOffsets(group+"-share", topic))
 	add(0, alterShareOffsets(group+"-new", topic, 0))
 	add(0, &kmsg.DeleteShareGroupOffsetsRequest{GroupID: group + "-idle", Topics: []kmsg.DeleteShareGroupOffsetsRequestTopic{{Topic: topic}}})
