@@ -1,0 +1,287 @@
+package sim
+
+import (
+	"errors"
+	"slices"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/fsm/group"
+	"cordwood/fsm/metadata"
+	"cordwood/fsm/share"
+)
+
+// shareNode is a node of the share group simulation: a replica and, while it takes itself for the leader, a share-partition.
+type shareNode struct {
+	shareReplica
+	w    *shareWorld
+	id   int32
+	view metadata.Partition
+
+	awaits *shareCall // the response to any other call is ignored
+
+	// Of the loaded share-partition.
+	p            *share.Partition // nil if there is none
+	stateEpoch   int32
+	locks        map[int64]time.Time // by offset, as the members were told
+	unconfirmed  []unconfirmedAck
+	checkedBelow int64
+}
+
+type unconfirmedAck struct {
+	sequence int64
+	id       recordID
+	kind     int8
+}
+
+// holding is what a member got in one response.
+type holding struct {
+	node    *shareNode
+	p       *share.Partition // that delivered it
+	member  string
+	first   int64
+	records []recordID
+}
+
+func (n *shareNode) leads() bool { return n.view.Leader == n.id }
+
+func (n *shareNode) current() bool { return n.leads() && n.view.LeaderEpoch == n.w.head.LeaderEpoch }
+
+func (n *shareNode) key(id recordID) outcomeKey {
+	return outcomeKey{id, n.stateEpoch, n.view.LossEpoch}
+}
+
+func (n *shareNode) notice() {
+	if n.view.LeaderEpoch != n.w.head.LeaderEpoch {
+		n.drop()
+		n.view = *n.w.head
+	}
+}
+
+// drop is also what a restart does, and what happens to a share-partition whose writes keep failing.
+func (n *shareNode) drop() {
+	if n.p != nil {
+		n.w.note("node %d drops its state", n.id)
+	}
+	n.p, n.awaits, n.unconfirmed = nil, nil, nil
+}
+
+func (n *shareNode) timeOut() { n.awaits = nil }
+
+func (n *shareNode) tick() {
+	if n.p != nil {
+		n.p.Tick(n.w.now)
+	}
+}
+
+// call reads or writes the state, if that is due.
+func (n *shareNode) call() {
+	switch {
+	case !n.leads() || n.awaits != nil:
+		return
+	case n.p == nil:
+		reads := []group.ShareRead{{ID: n.w.id, LeaderEpoch: n.view.LeaderEpoch}}
+		n.awaits = &shareCall{node: n, request: group.NewShareReadRequest(shareGroupName, reads)}
+	case n.p.Dirty():
+		write := n.p.Write()
+		if n.current() && n.p.Ready() {
+			n.w.checkFinished(n, write.ShareSnapshot)
+		}
+		n.awaits = &shareCall{node: n, request: group.NewShareWriteRequest(shareGroupName, []group.ShareWrite{write}), write: write}
+	default:
+		return
+	}
+	n.w.network = append(n.w.network, shareMessage{call: n.awaits})
+}
+
+func (n *shareNode) receive(call *shareCall, response kmsg.Response) {
+	switch resp := response.(type) {
+	case *kmsg.ReadShareGroupStateResponse:
+		result := group.ShareReadResults(resp)[0]
+		n.w.countResult("read", result.Err)
+		if call == n.awaits {
+			n.awaits = nil
+			n.load(result)
+		}
+	case *kmsg.WriteShareGroupStateResponse:
+		result := group.ShareWriteResults(resp)[0]
+		n.w.countResult("write", result.Err)
+		if call == n.awaits {
+			n.awaits = nil
+			n.written(call.write.Sequence, result.Err)
+		}
+	}
+}
+
+func (w *shareWorld) countResult(call string, err *kerr.Error) {
+	if err != nil {
+		w.counts[call+": "+err.Message]++
+	}
+}
+
+func (n *shareNode) load(stored group.ShareReadResult) {
+	w := n.w
+	if share.CoordinatorError(stored.Err) != nil {
+		return
+	}
+	p, err := share.Load(stored, &n.view, &n.shareReplica, w.settings)
+	if err != nil {
+		w.fail("failed to load: %v", err)
+	}
+	n.p, n.stateEpoch, n.locks, n.checkedBelow = p, stored.StateEpoch, map[int64]time.Time{}, 0
+	start := p.Write().StartOffset
+	w.note("node %d loads %v and starts at %d", n.id, stored, start)
+	if start < stored.StartOffset {
+		w.counts["rewound"]++
+	}
+	if stored.StartOffset < 0 && !w.delivered[n.stateEpoch] { // once it has delivered, the group has started
+		w.excuse(n, start)
+	}
+}
+
+func (n *shareNode) written(sequence int64, result *kerr.Error) {
+	n.w.note("node %d: write %d ends with %v", n.id, sequence, result)
+	err := n.p.OnWritten(sequence, result)
+	if err != nil && !errors.Is(err, share.ErrCoordinatorUnavailable) {
+		n.drop()
+		return
+	}
+	n.confirm()
+}
+
+// confirm answers the acknowledgements that are committed.
+func (n *shareNode) confirm() {
+	n.unconfirmed = slices.DeleteFunc(n.unconfirmed, func(a unconfirmedAck) bool {
+		if !n.p.Committed(a.sequence) {
+			return false
+		}
+		n.w.note("node %d confirms type %d for record %d", n.id, a.kind, a.id)
+		n.w.settled[n.key(a.id)] = true
+		if a.kind == share.Reject {
+			n.w.rejected[n.key(a.id)] = true
+			n.w.counts["reject confirmed"]++
+		} else {
+			n.w.counts["accept confirmed"]++
+		}
+		return true
+	})
+}
+
+func (n *shareNode) fetch() {
+	w := n.w
+	if n.p == nil {
+		return
+	}
+	claim := share.Claim{Member: pick(w.rng, "a", "b", "c"), MaxRecords: 1 + w.rng.Int64N(6), Exact: w.rng.IntN(2) == 0}
+	first, end := n.p.Wanted(claim.MaxRecords)
+	if first < end && first < n.logStart {
+		n.p.Trim(n.logStart)
+		w.counts["lost to retention"] += int(n.p.TakeCounts().Lost)
+		return
+	}
+	var batches []share.Batch
+	for offset := first; offset < min(end, n.highWatermark); offset += 3 {
+		batches = append(batches, share.Batch{First: offset, End: min(offset+3, n.highWatermark)})
+	}
+	for _, a := range n.p.Acquire(w.now, claim, first, batches) {
+		w.note("node %d delivers %v to %s", n.id, a, claim.Member)
+		h := holding{node: n, p: n.p, member: claim.Member, first: a.First}
+		for offset := a.First; offset < a.End; offset++ {
+			n.checkDelivery(offset, a.Deliveries)
+			h.records = append(h.records, n.log[offset].id)
+		}
+		w.holdings = append(w.holdings, h)
+	}
+}
+
+// checkDelivery checks invariants 2 and 3.
+func (n *shareNode) checkDelivery(offset int64, deliveries int16) {
+	w, id := n.w, n.log[offset].id
+	if n.current() && w.settled[n.key(id)] {
+		w.fail("invariant 2: record %d at offset %d is delivered again", id, offset)
+	}
+	if w.now.Before(n.locks[offset]) {
+		w.fail("invariant 3: offset %d is delivered while it is locked", offset)
+	}
+	n.locks[offset] = w.now.Add(w.settings.LockDuration)
+	w.delivered[n.stateEpoch] = true
+	if deliveries > 1 {
+		w.counts["redelivered"]++
+	}
+	if !n.current() {
+		w.counts["deposed leader delivered"]++
+	}
+}
+
+// acknowledge lets a member answer one of its responses. It may repeat that later, or never answer.
+func (w *shareWorld) acknowledge() {
+	if len(w.holdings) == 0 {
+		return
+	}
+	i := w.rng.IntN(len(w.holdings))
+	h := w.holdings[i]
+	if w.rng.IntN(6) > 0 {
+		w.holdings = slices.Delete(w.holdings, i, i+1)
+	}
+	types := make([]int8, len(h.records))
+	for i := range types {
+		types[i] = pick(w.rng, share.Accept, share.Accept, share.Accept, share.Accept, share.Release, share.Reject, share.Renew)
+	}
+	if w.rng.IntN(15) > 0 {
+		h.send(types)
+	}
+}
+
+func (h holding) send(types []int8) {
+	n, w := h.node, h.node.w
+	if n.p != h.p {
+		return
+	}
+	w.note("%s sends %v from offset %d to node %d", h.member, types, h.first, n.id)
+	start := n.p.Status().StartOffset
+	acks := []share.Acknowledgement{{First: h.first, Last: h.first + int64(len(types)) - 1, Types: types}}
+	sequence, err := n.p.Acknowledge(w.now, h.member, acks)
+	if err != nil {
+		return
+	}
+	for i, kind := range types {
+		offset, id := h.first+int64(i), h.records[i]
+		delete(n.locks, offset)
+		switch {
+		case kind == share.Accept:
+			w.handled[id] = true
+			n.unconfirmed = append(n.unconfirmed, unconfirmedAck{sequence, id, kind})
+		case kind == share.Reject && offset >= start:
+			n.unconfirmed = append(n.unconfirmed, unconfirmedAck{sequence, id, kind})
+		case kind == share.Renew:
+			n.locks[offset] = w.now.Add(w.settings.LockDuration)
+		}
+	}
+	n.confirm()
+}
+
+// writeDeadLetters writes the letters that may be written. The response is sometimes lost.
+func (n *shareNode) writeDeadLetters() {
+	if n.p == nil {
+		return
+	}
+	waiting, sequence := n.p.DeadLetters()
+	if len(waiting) == 0 || !n.p.Committed(sequence) {
+		return
+	}
+	var offsets []int64
+	for _, run := range waiting {
+		for offset := run.First; offset < run.End; offset++ {
+			id := n.log[offset].id
+			n.w.handled[id], n.w.settled[n.key(id)] = true, true
+			n.w.counts["dead letter"]++
+			offsets = append(offsets, offset)
+		}
+	}
+	n.w.note("node %d writes dead letters for offsets %v", n.id, offsets)
+	if n.w.rng.IntN(5) > 0 {
+		n.p.OnDeadLettersWritten(offsets)
+	}
+}
