@@ -233,8 +233,8 @@ func MarkRecovered(fsys vfs.FS, dir string) error {
 	return replaceFile(fsys, path.Join(dir, recoveredFile), nil, true)
 }
 
-// MetadataRestored reports whether the node goes on with metadata that may be old: its directory was recovered or adopted, or is a copy that
-// nobody confirmed. It is false from Registered on.
+// MetadataRestored reports whether the node goes on with metadata that may be old: its directory was recovered or adopted, or is a copy
+// that nobody confirmed. It is false from Registered on.
 func (d *Dir) MetadataRestored() (bool, error) {
 	if d.Copied() && d.Session().Older {
 		return true, nil

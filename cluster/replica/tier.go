@@ -160,8 +160,8 @@ func (m *Manager) applyRemoteLogs(old *metadata.Image, delta *metadata.Delta) er
 	})
 }
 
-// followRemoteLog applies the image's record of the remote log. It runs after View has applied the partition record of the same image: until
-// an unsafe election has reset the high watermark, that does not show which of this replica's records are the uploaded ones.
+// followRemoteLog applies the image's record of the remote log. It runs after View has applied the partition record of the same image:
+// until an unsafe election has reset the high watermark, that does not show which of this replica's records are the uploaded ones.
 func (p *Partition) followRemoteLog() error {
 	remote := p.node.remoteLogOf(p.id)
 	if c := p.log.Config(); c.Tiered != (remote != nil) {

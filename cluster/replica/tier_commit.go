@@ -128,7 +128,8 @@ func (m *Manager) remoteChangesDue() (due []metadata.RemoteLogChange) {
 	return due
 }
 
-// resolveRemoteCommits ends the commits whose outcome the image shows. The caller holds reconcileMu, so the replicas have applied that image.
+// resolveRemoteCommits ends the commits whose outcome the image shows. The caller holds reconcileMu, so the replicas have applied that
+// image.
 func (m *Manager) resolveRemoteCommits() {
 	image, me := m.image(), metadata.BrokerEpoch{ID: m.opt.NodeID, Epoch: m.brokerEpoch()}
 	m.tier.mu.Lock()

@@ -7,7 +7,7 @@ var FollowerReads = []Mutant{
 			`hw := p.log.EndOffset(); *a = partition.FetchPartitionResult{`},
 	}},
 	{"readOpenTxn", "a follower serves open transactions to read_committed consumers", []Edit{
-		{replica, `LastStableOffset: min(p.log.LastStableOffset(), hw), LogStartOffset: start`, `LastStableOffset: hw, LogStartOffset: start`},
+		{replica, `min(p.log.LastStableOffset(), hw), LogStartOffset: p.logStart()`, `hw, LogStartOffset: p.logStart()`},
 	}},
 	{"readOutOfSync", "a follower outside the ISR serves consumers", []Edit{
 		{partition, `reachable && slices.Contains(rec.ISR, id) &&`, `reachable && (slices.Contains(rec.ISR, id) || rec != nil) &&`},

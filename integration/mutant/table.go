@@ -237,7 +237,8 @@ func (l *Leader) Refused(err error) {
 		{partition, `k == changeDurability && !l.everyLiveProven(brokers, f)`, `false`},
 	}},
 	{"durNoBump", "the change to disk keeps the leader epoch, and with it positions that are not on disk", []Edit{
-		{metadata, `r.next.raiseEpoch(r.old)`, ``},
+		{metadata, `r.next.raiseEpoch(r.old)
+			r.next.Durability = DurabilityMemoryToDisk`, `r.next.Durability = DurabilityMemoryToDisk`},
 	}},
 
 	// Reassignments.
