@@ -162,7 +162,7 @@ func checkInvariants(t tb, d Delta) {
 			must(t, p.ID == record.PartitionID{Topic: top.ID, Partition: int32(i)}, "partition %d of %s is %s", i, top.Name, p.ID)
 			checkRecord(t, d.New, p)
 			if old := d.Old.Partition(p.ID); old != nil && old != p && !d.Full {
-				checkStep(t, old, p)
+				checkStep(t, old, p, changesTier(d, p))
 			}
 		}
 	}
@@ -215,7 +215,12 @@ func checkChange(t tb, p *Partition) {
 	}
 }
 
-func checkStep(t tb, old, p *Partition) {
+// changesTier reports whether a delta enables the tiering of a partition, or begins to disable it.
+func changesTier(d Delta, p *Partition) bool {
+	return d.Old.TopicByID(p.ID.Topic).tierChanges(d.New.TopicByID(p.ID.Topic).Configs)
+}
+
+func checkStep(t tb, old, p *Partition, tierChanged bool) {
 	must(t, p.LeaderEpoch >= old.LeaderEpoch && p.PartitionEpoch >= old.PartitionEpoch, "an epoch fell: %+v -> %+v", old, p)
 	otherLeader := p.Leader != old.Leader || p.LeaderBrokerEpoch != old.LeaderBrokerEpoch
 	left := slices.ContainsFunc(old.Members, func(m Replica) bool { return !p.IsReplica(m.ID) })
@@ -223,7 +228,7 @@ func checkStep(t tb, old, p *Partition) {
 	promoted := old.Importing() && !p.Importing()
 	must(t, promoted && p.PromotionEpoch == p.LeaderEpoch || !promoted && p.PromotionEpoch == old.PromotionEpoch,
 		"the promotion epoch is not the one that promotion starts: %+v -> %+v", old, p)
-	if old.Leader != NoNode && otherLeader || left || toDisk || promoted {
+	if old.Leader != NoNode && (otherLeader || tierChanged) || left || toDisk || promoted {
 		must(t, p.LeaderEpoch > old.LeaderEpoch, "two leaders of one epoch, or an epoch that outlives a membership: %+v -> %+v", old, p)
 	} else if old.Rule == RuleISR && p.Rule == RuleISR && old.Change() == NoChange && p.LossEpoch == old.LossEpoch {
 		must(t, p.LeaderEpoch == old.LeaderEpoch, "the epoch rises when leadership ends: %+v -> %+v", old, p)
