@@ -103,7 +103,7 @@ func (w *World) produce(n *node) {
 		w.count("produce during a handover") // it waits with the client
 		return
 	}
-	if w.Profile.Compact && w.rng.IntN(3) == 0 {
+	if w.Profile.Compact && w.rng.IntN(3) == 0 || w.Profile.tiered && w.rng.IntN(10) == 0 {
 		w.transact(n)
 		return
 	}
@@ -133,6 +133,9 @@ func (w *World) produce(n *node) {
 func (w *World) idemBatch(s *sent) []byte {
 	c := &w.clients.idem
 	s.names, c.waiting = c.names, true
+	if w.Profile.tiered {
+		w.tier.idempotent[s.names[0]] = true
+	}
 	plain := w.newBatch(s.names...)
 	h, _ := record.ParseHeader(plain)
 	h.ProducerID, h.ProducerEpoch, h.BaseSequence = idemProducer, c.epoch, c.seq

@@ -20,7 +20,7 @@ func (w *World) heal() {
 	dead := w.endFaults()
 	for round := 0; ; round++ {
 		w.runHealthy(dead)
-		if w.healed() && w.scrubbed() {
+		if w.healed() && w.tierSettled() && w.scrubbed() {
 			switch {
 			case w.Profile.Compact:
 				w.compareValues()
@@ -29,6 +29,8 @@ func (w *World) heal() {
 				w.settleGroups(dead)
 			case w.Profile.imports:
 				w.finishImport(dead)
+			case w.Profile.tiered:
+				w.compareTiered()
 			default:
 				w.compare()
 			}
@@ -80,6 +82,7 @@ func (w *World) runHealthy(dead []int32) {
 		if n.up() {
 			n.flush()
 		}
+		n.download()
 		n.tick()
 		n.work()
 		w.check()

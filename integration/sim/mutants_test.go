@@ -33,12 +33,12 @@ var inStructure = map[string]string{
 }
 
 // atLeast is how many mutants have to be found in all, and how many by random schedules; see countsAsRandom.
-const atLeast, atLeastRandom = 163, 42
+const atLeast, atLeastRandom = 176, 42
 
 // countsAsRandom reports whether a mutant counts towards atLeastRandom.
 func countsAsRandom(name string) bool {
 	return !listed(slices.Concat(mutant.Transactions, mutant.FollowerReads, mutant.Imports,
-		mutant.Placement, mutant.Clocks, mutant.Reachability, mutant.Streams), name)
+		mutant.Placement, mutant.Clocks, mutant.Reachability, mutant.Streams, mutant.Tiering), name)
 }
 
 // The parts of the budget that the rounds before the last one get: one in so many.
@@ -70,7 +70,7 @@ func TestFindsEveryMutant(t *testing.T) {
 		t.Skip("run by make sim-mutants")
 	}
 	mutants := slices.Concat(mutant.Checks, mutant.Compaction, mutant.Groups, mutant.Transactions, mutant.FollowerReads, mutant.Imports,
-		mutant.Placement, mutant.Clocks, mutant.Reachability, mutant.Streams)
+		mutant.Placement, mutant.Clocks, mutant.Reachability, mutant.Streams, mutant.Tiering)
 	if *sampleFlag > 0 {
 		rand.New(rand.NewPCG(*fromFlag, 0)).Shuffle(len(mutants), func(i, j int) { mutants[i], mutants[j] = mutants[j], mutants[i] })
 		mutants = mutants[:*sampleFlag]
@@ -212,6 +212,7 @@ func (h *hunt) search(m mutant.Mutant, f finding, budget time.Duration) finding 
 	only := "" // all profiles
 	for profile, rows := range map[string][]mutant.Mutant{
 		"compaction": mutant.Compaction, "groups": mutant.Groups, "transactions": mutant.Transactions, "import": mutant.Imports,
+		"tiering": mutant.Tiering,
 	} {
 		if listed(rows, m.Name) {
 			only = profile

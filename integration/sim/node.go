@@ -38,7 +38,8 @@ type node struct {
 	claim    claim
 	groups   *coordination
 	lag      lag
-	lost     bool // the last crash took unsynced bytes, and no registration has reported that yet
+	commit   <-chan error // of the uploader; nil if none is pending
+	lost     bool         // the last crash took unsynced bytes, and no registration has reported that yet
 	cleaning bool
 	older    bool // the disk was replaced by a copy of an earlier time, likewise
 
@@ -109,6 +110,9 @@ func (w *World) logConfig(*metadata.Topic) logstore.LogConfig {
 	if w.Profile.Compact || w.Profile.Groups || w.onLeadership != nil {
 		c.Compact, c.CleanupDelete, c.MinDirtyRatio, c.DeleteRetentionMS = true, false, 0, deleteRetention.Milliseconds()
 		c.SegmentMS = segmentAge.Milliseconds()
+	}
+	if w.Profile.tiered {
+		c.SegmentBytes, c.LocalRetentionMS, c.LocalRetentionBytes = 300, -1, w.tier.localBytes
 	}
 	return c
 }
@@ -185,7 +189,10 @@ func (n *node) begin(s *starting) {
 		w.fail("node %d: %v", n.id, err)
 	}
 	n.dir, n.m, n.applied, n.seen, n.lost = dir, m, len(w.images)-1, seen{}, false
-	n.older, n.lag = false, upToDate
+	n.older, n.lag, n.commit = false, upToDate, nil
+	if w.Profile.tiered {
+		m.SetTierStore(storeID)
+	}
 	if err := m.Begin(w.images[n.applied], s.reg, s.found); err != nil {
 		w.fail("node %d: start: %v", n.id, err)
 	}
@@ -199,6 +206,9 @@ func (n *node) begin(s *starting) {
 func (n *node) newSteps(dir *logstore.Dir) (*replica.Steps, error) {
 	opt := replica.Options{NodeID: n.id, Dir: dir, Controller: noController{}, Dial: noDial, Config: n.w.logConfig, Now: n.w.clock,
 		FollowerReads: n.w.Profile.followerReads && !n.leaderReadsOnly}
+	if n.w.Profile.tiered {
+		opt.RemoteSnapshot = n.w.remoteSnapshot
+	}
 	if n.w.streams {
 		opt.PieceBytes = streamPieceBytes
 	}
@@ -255,6 +265,9 @@ func (n *node) replay(k int) {
 	}
 	d := metadata.Delta{Old: w.images[n.applied], New: w.images[to]}
 	parts, topics := map[record.PartitionID]bool{}, map[record.TopicID]bool{}
+	if d.Old.RemoteLog(w.id) != d.New.RemoteLog(w.id) {
+		d.RemoteLogs = []record.PartitionID{w.id}
+	}
 	for i := n.applied + 1; i <= to; i++ {
 		for _, id := range w.deltas[i].Brokers {
 			if !slices.Contains(d.Brokers, id) {
@@ -315,6 +328,9 @@ func (n *node) sendSessionUpdates() {
 	}
 	for _, f := range updates.Finish {
 		w.send(&message{from: n.id, what: "finish", cmd: &metadata.FinishChange{Items: []metadata.Finish{f}}})
+	}
+	if len(updates.RemoteLogs) > 0 {
+		w.send(&message{from: n.id, what: "remote log", cmd: &metadata.CommitRemoteLogs{Broker: n.epoch(), Changes: updates.RemoteLogs}})
 	}
 	if len(updates.Reports)+len(updates.Ready) > 0 {
 		w.send(&message{from: n.id, what: "report",

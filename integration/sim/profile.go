@@ -33,6 +33,8 @@ type Profile struct {
 	transactions  bool // Run simulates a txnCluster
 	followerReads bool // consumers may fetch from followers (follower_reads.go)
 	imports       bool // the topic is imported (import.go)
+	tiered        bool // the nodes have a store (tier.go)
+	tieredLater   bool // a script enables tiering itself
 }
 
 // Action is what one step does.
@@ -172,6 +174,7 @@ func Profiles() []Profile {
 		transactionsProfile(),
 		importProfile(),
 		unreachableProfile(),
+		tieringProfile(),
 	}, followerReadProfiles()...)
 }
 

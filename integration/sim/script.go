@@ -29,6 +29,8 @@ type Setup struct {
 
 	followerReads bool
 	imports       bool // it is imported; Rule applies after promotion
+	tiered        bool
+	tieredLater   bool // with tiered: the topic is not tiered at first
 }
 
 // NewScripted returns a world in which the first node leads.
@@ -36,6 +38,7 @@ func NewScripted(s Setup) *World {
 	p := Profile{
 		Name: "script", Scripted: true, Nodes: s.Nodes, Replicas: s.Replicas, MinISR: s.MinISR, Rule: s.Rule, Durability: s.Durability,
 		KeepLeaders: s.KeepLeaders, Compact: s.Compact, Groups: s.Groups, followerReads: s.followerReads, imports: s.imports,
+		tiered: s.tiered, tieredLater: s.tieredLater,
 	}
 	if p.Replicas == 0 {
 		p.Replicas = 3

@@ -145,7 +145,7 @@ func (w *World) observe() {
 		if hw == n.seen.hw {
 			continue
 		}
-		if hw < n.seen.hw && (n.seen.empty || !metadata.Trusted(p.Record(), n.id, w.image().Broker)) {
+		if hw < n.seen.hw && (n.seen.empty || w.restartedAtRemoteEnd(l) || !metadata.Trusted(p.Record(), n.id, w.image().Broker)) {
 			n.seen.hw = hw
 		}
 		if hw < n.seen.hw {
@@ -220,6 +220,7 @@ func (w *World) check() {
 	w.observe()
 	w.settle()
 	w.checkLeader()
+	w.checkTier()
 	w.checkEligible()
 	w.checkHeld()
 	w.checkImportState()
@@ -276,7 +277,7 @@ func (w *World) checkEligible() {
 	}
 	for _, id := range slices.Concat(p.ISR, p.ELR) {
 		n := w.node(id)
-		if !n.current() || n.replica() == nil {
+		if !n.current() || n.replica() == nil || id == w.tier.behind {
 			continue
 		}
 		if pos := n.position(p.Durability); pos < int64(len(w.shadow.committed)) {
@@ -355,6 +356,7 @@ func (w *World) unsafeElected(e *metadata.UnsafeElection) {
 			keep = off
 		}
 	}
+	keep = w.remoteWins(n, keep)
 	w.shadow.partial = w.shadow.partial || end < l.Compacted().Whole
 	w.reader = reader{}
 	w.note("unsafe election of node %d: %d of %d committed records stay", n.id, keep, len(w.shadow.committed))

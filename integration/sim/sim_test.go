@@ -24,8 +24,10 @@ var (
 
 func profiles(t *testing.T) []Profile {
 	all := append(Profiles(), Profile{Name: "swarm"})
-	if *profileFlag == "" { // transactions and follower reads add no faults that would expose a mutant of replication
-		return slices.DeleteFunc(all, func(p Profile) bool { return (p.transactions || p.followerReads) && os.Getenv(mutantVariable) != "" })
+	if *profileFlag == "" { // transactions, follower reads and tiering add no faults that would expose a mutant of replication
+		return slices.DeleteFunc(all, func(p Profile) bool {
+			return (p.transactions || p.followerReads || p.tiered) && os.Getenv(mutantVariable) != ""
+		})
 	}
 	for _, p := range all {
 		if p.Name == *profileFlag {

@@ -81,18 +81,9 @@ func (w *World) step(a Action) {
 	case Checkpoint:
 		n.checkpoint()
 	case RaiseStart:
-		if p := n.replica(); p != nil && p.Leader() != nil {
-			if hw, start := p.Log().HighWatermark(), p.Log().StartOffset(); hw > start {
-				if err := p.RaiseStart(start + 1 + w.rng.Int64N(hw-start)); err != nil {
-					n.ioError("raise log start", err)
-					return
-				}
-				w.count("log start")
-				if p.Record().Importing() {
-					w.fail("M5: node %d lets a client delete records of a read-only partition", n.id)
-				}
-			}
-		}
+		w.raiseStart(n)
+	case upload, download, retain, toggleStore, toggleTiered, progress, straggle, outage:
+		w.stepTier(a, n)
 	case Clean:
 		w.clean(n)
 	case Read:
@@ -142,6 +133,24 @@ func (w *World) step(a Action) {
 		}
 	default:
 		w.begin(string(a))
+	}
+}
+
+// raiseStart is a client's DeleteRecords at a node that considers itself the leader.
+func (w *World) raiseStart(n *node) {
+	p := n.replica()
+	if p == nil || p.Leader() == nil || p.Log().HighWatermark() <= p.LogStart() {
+		return
+	}
+	to := p.LogStart() + 1 + w.rng.Int64N(p.Log().HighWatermark()-p.LogStart())
+	w.tier.deleted = max(w.tier.deleted, to)
+	if err := p.RaiseStart(to); err != nil {
+		n.ioError("raise log start", err)
+		return
+	}
+	w.count("log start")
+	if p.Record().Importing() {
+		w.fail("M5: node %d lets a client delete records of a read-only partition", n.id)
 	}
 }
 

@@ -37,6 +37,7 @@ type World struct {
 	txns    txns
 	groups  groups
 	imports imports
+	tier    tier
 	trace   []string
 	healing bool
 	blocked map[[2]int32]bool // pairs from, to between which no message passes
@@ -97,6 +98,9 @@ func (w *World) create() {
 		t.Import = &metadata.Import{Owner: "sim"}
 		w.drawSource()
 	}
+	if p.tiered {
+		t.Configs = w.beginTier()
+	}
 	if r := w.apply(&metadata.CreateTopics{Topics: []metadata.NewTopic{t}}); r.Items[0] != nil {
 		w.fail("create: %v", r.Items[0])
 	}
@@ -142,7 +146,7 @@ func (w *World) head() *metadata.Partition { return w.image().Partition(w.id) }
 
 // apply appends a command to the metadata log and applies it.
 func (w *World) apply(cmd metadata.Command) metadata.Result {
-	old := w.head()
+	old, oldRemote := w.head(), w.remote()
 	w.index++
 	r, d := w.st.Apply(w.index, cmd)
 	w.images, w.deltas = append(w.images, d.New), append(w.deltas, d)
@@ -160,6 +164,9 @@ func (w *World) apply(cmd metadata.Command) metadata.Result {
 		w.checkReassignment(old, p)
 		w.checkPromotion(cmd, old, p)
 		w.countRecord(old, p)
+	}
+	if remote := w.remote(); remote != oldRemote {
+		w.checkRemoteChange(oldRemote, remote)
 	}
 	return r
 }
