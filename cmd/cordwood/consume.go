@@ -64,6 +64,7 @@ type consumeOptions struct {
 	partitions []int32
 	committed  bool   // read_committed
 	rack       string // empty: read from the leaders
+	share      shareOptions
 }
 
 func newConsumeCommand(a *app) *cobra.Command {
@@ -86,9 +87,13 @@ Letters of -f: %t topic, %p partition, %o offset, %k key, %v or %s value, %K and
 With -g the command reads as a member of a consumer group. It shares the partitions with the other members, and commits what it has
 printed. -O applies to partitions without a committed offset. -e stops when the group has read up to the current end.
 
+With --share-group it takes records from a queue, and acknowledges each after printing it. -O applies to partitions in which a group
+without members has not started; without -O, so does the group's share.auto.offset.reset, if that is set. -e stops when the group has
+finished all records up to the current end.
+
 With --isolation-level read_committed, aborted records are skipped, and the end is the first record of the oldest open transaction.`,
 		Example: "  cordwood consume orders -O beginning -n 2 -f '%p:%o %T %k %v\\n'\n  cordwood consume orders -e -o json\n" +
-			"  cordwood consume orders -g billing",
+			"  cordwood consume orders -g billing\n  cordwood consume jobs --share-group workers",
 		ValidArgsFunction: a.completeTopics,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			o.topic = args[0]
@@ -97,6 +102,9 @@ With --isolation-level read_committed, aborted records are skipped, and the end 
 			}
 			if o.committed = isolation == "read_committed"; !o.committed && isolation != "read_uncommitted" {
 				return usage(fmt.Sprintf("--isolation-level %s: write read_committed or read_uncommitted", isolation))
+			}
+			if err := o.share.check(cmd.Flags()); err != nil {
+				return err
 			}
 			return a.consume(cmd.Context(), &o)
 		}}, recordView{})
@@ -108,6 +116,8 @@ With --isolation-level read_committed, aborted records are skipped, and the end 
 	f.StringVarP(&o.format, "format", "f", "", "How to print a record")
 	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "Read these partitions only")
 	f.StringVarP(&o.group, "group", "g", "", "Read as a member of this consumer group")
+	f.StringVar(&o.share.group, "share-group", "", "Read as a member of this share group")
+	f.StringVar(&o.share.acknowledge, "acknowledge", "accept", "With --share-group: accept, release or reject each record")
 	f.StringVar(&o.rack, "rack", "", "Fetch from replicas in this rack, if the nodes set replication.replica_selector to rack")
 	f.StringVar(&isolation, "isolation-level", "read_uncommitted", "read_committed hides records of open and aborted transactions")
 	return cmd
@@ -153,6 +163,9 @@ func (a *app) consume(ctx context.Context, o *consumeOptions) error {
 		if ends, err = forEnd.AllOffsets(ctx, o.topic, partitions, client.End); err != nil {
 			return err
 		}
+	}
+	if o.share.group != "" {
+		return a.consumeShared(ctx, c, o, at, ends, write)
 	}
 	if o.group != "" {
 		if err := commitInitialOffsets(ctx, c, o, at); err != nil {

@@ -12,8 +12,8 @@ import (
 )
 
 func newGroupCommand(a *app) *cobra.Command {
-	return group("group", "Manage consumer groups and show their lag", []string{"groups", "consumer-group"},
-		newGroupList(a), newGroupDescribe(a), newGroupWhy(a), newGroupReset(a), newGroupSet(a), newGroupDelete(a))
+	return group("group", "Manage consumer groups and share groups, and show their lag", []string{"groups", "consumer-group"},
+		newGroupList(a), newGroupDescribe(a), newGroupWhy(a), newGroupReset(a), newGroupSet(a), newGroupDelete(a), newGroupDeadLetters(a))
 }
 
 // groupDone is the outcome for one group that was to be deleted.

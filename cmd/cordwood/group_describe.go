@@ -31,6 +31,10 @@ func (v *groupsView) table(w io.Writer, wide bool) {
 }
 
 func writeGroup(w io.Writer, g *client.Group, wide bool, now time.Time) {
+	if g.Type == client.GroupShare {
+		writeShareGroup(w, g, wide)
+		return
+	}
 	epoch := ""
 	if g.Type == client.GroupConsumer {
 		epoch = fmt.Sprintf("   EPOCH %d", g.Epoch)
@@ -151,7 +155,14 @@ A partition without a committed offset has no LAG, because auto.offset.reset dec
 below the table counts its records. LAG counts offsets: after compaction or transactions there may be fewer records.
 
 The offsets of a group without members expire after groups.offsets_retention, 7 days by default. The command
-warns two days before; -o wide shows when.`,
+warns two days before; -o wide shows when.
+
+In a share group, LAG counts the unfinished records, and LAG TIME is the age of the oldest.
+
+  START     offset before which every record is finished
+  END       high watermark
+  LOCKED    records that members hold; LOCKS by member
+  RETRYING  unfinished records of which a delivery has failed; unknown while no member fetches`,
 		Example:           "  cordwood group describe billing\n  cordwood group describe billing --watch",
 		Args:              takes(1, -1, "one or more group names"),
 		ValidArgsFunction: a.completeGroups,

@@ -52,8 +52,8 @@ func (v *groupListView) names() []string {
 }
 
 func newGroupList(a *app) *cobra.Command {
-	return &cobra.Command{Use: "list", Aliases: []string{"ls"}, Short: "List the consumer groups with their lag",
-		Long: "List the consumer groups with their lag. A partial lag leaves out partitions without a committed offset, or whose leaders\n" +
+	return &cobra.Command{Use: "list", Aliases: []string{"ls"}, Short: "List the groups with their lag",
+		Long: "List the groups with their lag. A partial lag leaves out partitions without a committed offset, or whose leaders\n" +
 			"do not respond; cordwood group describe shows them. -o name does not fetch the lag.",
 		Args: takes(0, 0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {

@@ -26,6 +26,7 @@ type resetView struct {
 	Group      string           `json:"group"`
 	Status     string           `json:"status"` // reset, or valid after --dry-run
 	Partitions []resetPartition `json:"partitions"`
+	Share      bool             `json:"share,omitempty"` // they are the start offsets of a share group
 }
 
 func (v *resetView) table(w io.Writer, _ bool) {
@@ -52,6 +53,9 @@ func (v *resetView) summary() string {
 	if uncounted > 0 {
 		partial = fmt.Sprintf(", not counting %s without a committed offset", count(uncounted, "partition"))
 	}
+	if v.Share {
+		partial += "; acknowledgements after the new offsets are forgotten"
+	}
 	return fmt.Sprintf("resetting group %s in %s (%s to be read again, %d to be skipped%s)",
 		v.Group, count(len(v.Partitions), "partition"), count(int(again), "record"), skipped, partial)
 }
@@ -63,6 +67,7 @@ type resetOptions struct {
 	to      startAt
 	shift   bool
 	shiftBy int64
+	share   bool // a group that does not exist becomes a share group
 	dryRun  bool
 	yes     bool
 }
@@ -76,7 +81,9 @@ first: the cluster refuses while there are any.
 
 --to takes beginning, end, 47 (that offset), +5 (five after the beginning), -5 (five before the end), or @TIME (the first
 record at or after TIME: milliseconds since 1970, 2006-01-02T15:04:05Z, or -15m for a while ago). The new offset always
-lies within the log.`,
+lies within the log.
+
+A share group gets new start offsets, and forgets its acknowledgements and delivery counts in those partitions.`,
 		Example: "  cordwood group reset billing --to beginning --dry-run\n" +
 			"  cordwood group reset billing orders --to @-1h --yes\n" +
 			"  cordwood group reset billing orders/0 --shift-by -100",
@@ -97,6 +104,7 @@ lies within the log.`,
 	f := cmd.Flags()
 	f.StringVar(&to, "to", "", "New offset")
 	f.Int64Var(&o.shiftBy, "shift-by", 0, "Shift the committed offsets by this number; negative rewinds")
+	f.BoolVar(&o.share, "share", false, "If the group does not exist, create a share group")
 	f.BoolVar(&o.dryRun, "dry-run", false, "Only show the new offsets")
 	f.BoolVar(&o.yes, "yes", false, "Do not ask for confirmation")
 	return cmd
@@ -121,7 +129,12 @@ func (a *app) resetGroup(ctx context.Context, o *resetOptions) error {
 	for _, p := range v.Partitions {
 		offsets[client.TopicPartition{Topic: p.Topic, Partition: p.Partition}] = p.To
 	}
-	err = a.withClient(ctx, func(ctx context.Context, c *client.Client) error { return c.CommitGroup(ctx, o.group, offsets) })
+	err = a.withClient(ctx, func(ctx context.Context, c *client.Client) error {
+		if v.Share {
+			return c.ResetShareGroup(ctx, o.group, offsets)
+		}
+		return c.CommitGroup(ctx, o.group, offsets)
+	})
 	if err != nil {
 		return err
 	}
@@ -138,6 +151,8 @@ func (a *app) planReset(ctx context.Context, c *client.Client, o *resetOptions) 
 	case errors.As(err, &none) && len(o.targets) > 0: // the commit creates the group
 	case err != nil:
 		return nil, err
+	case o.share && groups[0].Type != client.GroupShare:
+		return nil, newFailure(exitRefused, "--share: %s is a consumer group", o.group)
 	case len(groups[0].Members) > 0:
 		return nil, &client.BusyGroupError{Group: o.group, Members: len(groups[0].Members)}
 	default:
@@ -152,6 +167,7 @@ func (a *app) planReset(ctx context.Context, c *client.Client, o *resetOptions) 
 		return nil, err
 	}
 	v := &resetView{APIVersion: apiVersion, Group: o.group, Status: "valid", Partitions: []resetPartition{}}
+	v.Share = o.share || len(groups) > 0 && groups[0].Type == client.GroupShare
 	for _, topic := range sortedKeys(topics) {
 		partitions := topics[topic]
 		slices.Sort(partitions)

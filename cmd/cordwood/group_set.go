@@ -32,14 +32,22 @@ func (v *groupSettingsView) names() []string { return []string{v.Group} }
 func newGroupSet(a *app) *cobra.Command {
 	var unset []string
 	cmd := a.shaped(&cobra.Command{Use: "set GROUP [key=value...]", Short: "Change settings of a group, and show them",
-		Long: `Change settings of a group, and show them. The group need not exist yet. They are for members that use the consumer protocol
+		Long: `Change settings of a group, and show them. The group need not exist yet. These are for members that use the consumer protocol
 (group.protocol=consumer); classic members configure their own.
 
   consumer.session.timeout.ms      time without a heartbeat before a member is removed
   consumer.heartbeat.interval.ms   time between heartbeats, which also deliver new assignments
   consumer.assignment.interval.ms  minimum time between assignment changes
 
-The defaults of the last two are for thousands of members: smaller groups are faster.`,
+The defaults of the last two are for thousands of members: smaller groups are faster.
+
+The main settings of share groups:
+
+  share.auto.offset.reset            where a new group starts: latest, earliest or by_duration:PT1H
+  share.record.lock.duration.ms      time that a member has to acknowledge a record
+  share.delivery.count.limit         deliveries before a record is given up
+  share.redelivery.backoff.ms        wait before a redelivery, doubled each time
+  errors.deadletterqueue.topic.name  topic for the records that are given up`,
 		Example: "  cordwood group set billing consumer.session.timeout.ms=10s\n" +
 			"  cordwood group set billing --unset consumer.session.timeout.ms",
 		Args:              takes(1, -1, "a group, and settings as key=value"),

@@ -79,7 +79,9 @@ partitions, the transactions that it waits for, and the last ten rebalances. The
 rebalances in memory: when another node takes over, the history starts over.
 
 Unread records include those of partitions without a committed offset. A member that is working off a backlog in one
-partition is not stalled in its others. One that sends heartbeats and commits nothing counts as stalled after a minute.`,
+partition is not stalled in its others. One that sends heartbeats and commits nothing counts as stalled after a minute.
+
+A share group is stalled if a partition has finished none of its records for a minute, or dead letters cannot be written.`,
 		Example:           "  cordwood group why billing\n  cordwood group why billing --watch",
 		Args:              takes(1, 1, "a group name"),
 		ValidArgsFunction: a.completeGroups,

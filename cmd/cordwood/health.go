@@ -36,9 +36,10 @@ var nextCommands = map[string]string{
 	client.UnderMinISR:     "cordwood topic list --under-replicated",
 	client.UnderReplicated: "cordwood topic list --under-replicated",
 
-	client.DataLossPossible: "cordwood partition history TOPIC/PARTITION",
-	client.TransactionOpen:  "cordwood txn list",
-	client.TransactionStuck: "cordwood txn list",
+	client.DataLossPossible:   "cordwood partition history TOPIC/PARTITION",
+	client.DeadLettersBlocked: "cordwood group why GROUP",
+	client.TransactionOpen:    "cordwood txn list",
+	client.TransactionStuck:   "cordwood txn list",
 
 	client.LeaderSkew: "cordwood cluster balance",
 	client.DiskSkew:   "cordwood cluster balance",

@@ -193,6 +193,8 @@ type Node struct {
 	DelayFetches func(time.Duration)
 	// Facts returns process and disk status. May be nil.
 	Facts func() dialect.NodeFacts
+	// ShareDeliveries returns the share-partitions of a group that this node has in memory. May be nil.
+	ShareDeliveries func(group string) []dialect.ShareDelivery
 	// LocalTime reads the unchecked wall clock for peers. If it is nil, they get all Facts.
 	LocalTime func() time.Time
 	// Settings returns the static configuration. May be nil.

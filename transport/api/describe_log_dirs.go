@@ -69,6 +69,7 @@ func (h *Handlers) describeLogDirs(r *transport.Request, req *kmsg.DescribeLogDi
 	if _, wanted := dialect.Field(&req.UnknownTags, dialect.TagNodeFacts); wanted && h.Node.Facts != nil {
 		facts := h.Node.Facts()
 		facts.Transactions = h.authorizedTransactions(r, facts.Transactions)
+		facts.DeadLetters = h.authorizedDeadLetters(r, facts.DeadLetters)
 		resp.UnknownTags.Set(dialect.TagNodeFacts, facts.Encode())
 	}
 	return resp

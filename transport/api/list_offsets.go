@@ -31,6 +31,7 @@ func handleListOffsets(h *Handlers, ctx context.Context, r *transport.Request) t
 	}
 	seen := map[fetchKey]bool{}
 	entry := map[string]int{}
+	deliveries := h.requestedDeliveries(r, req)
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		topic, unknown := h.topicFor(r, toDescribe, img, t.Topic, [16]byte{}, false)
@@ -56,14 +57,16 @@ func handleListOffsets(h *Handlers, ctx context.Context, r *transport.Request) t
 				a.Err = partition.ErrUnsupportedTimestamp
 			default:
 				limit.ReleaseSlot(ctx) // the lookup may wait for the disk
-				a = h.Replicas.ListOffsets(ctx, partition.ListOffsetsQuery{
+				query := partition.ListOffsetsQuery{
 					ID:                 record.PartitionID{Topic: topic.ID, Partition: p.Partition},
 					Timestamp:          p.Timestamp,
 					CurrentLeaderEpoch: p.CurrentLeaderEpoch,
 					Committed:          req.IsolationLevel == readCommitted,
 					Follower:           r.Conn.Internal && req.ReplicaID >= 0,
 					ReadTo:             dialect.ReadTo(&p.UnknownTags),
-				})
+				}
+				deliveries.report(&query, &rp)
+				a = h.Replicas.ListOffsets(ctx, query)
 			}
 			rp.ErrorCode, rp.Offset, rp.Timestamp, rp.LeaderEpoch = code(a.Err), a.Offset, a.Timestamp, a.LeaderEpoch
 			if a.Err != nil {

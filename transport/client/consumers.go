@@ -9,8 +9,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// consumers describes KIP-848 groups, which DescribeGroups does not cover, and calls found for each. An unknown name is a *NoGroupError.
+// consumers describes KIP-848 groups and share groups, which DescribeGroups does not cover, and calls found for each. An unknown name is
+// a *NoGroupError.
 func (c *Client) consumers(ctx context.Context, names []string, found func(Group)) error {
+	var others []string
 	err := c.requestCoordinators(ctx, names, func(groups []string) kmsg.Request {
 		req := kmsg.NewPtrConsumerGroupDescribeRequest()
 		req.Groups = groups
@@ -19,7 +21,8 @@ func (c *Client) consumers(ctx context.Context, names []string, found func(Group
 		for _, g := range resp.(*kmsg.ConsumerGroupDescribeResponse).Groups {
 			switch {
 			case g.ErrorCode == kerr.GroupIDNotFound.Code:
-				return &NoGroupError{g.Group}
+				others = append(others, g.Group)
+				continue
 			case g.ErrorCode != 0:
 				return Refused("group "+g.Group, g.ErrorCode, g.ErrorMessage)
 			}
@@ -27,10 +30,13 @@ func (c *Client) consumers(ctx context.Context, names []string, found func(Group
 		}
 		return nil
 	})
-	if err != nil && strings.Contains(err.Error(), "broker is too old") { // the library has no error of its own for that
+	if lacksAPI(err) {
 		return &NoGroupError{names[0]}
 	}
-	return err
+	if err != nil || len(others) == 0 {
+		return err
+	}
+	return c.shareGroups(ctx, others, found)
 }
 
 func consumersOf(g *kmsg.ConsumerGroupDescribeResponseGroup, coordinator int32) Group {

@@ -29,6 +29,7 @@ var healthFixes = map[string]string{
 	UnderReplicated:    "start the missing replicas' nodes, or wait for them to catch up; cordwood topic describe TOPIC shows the lag",
 	RecordsMissing:     "keep that node's data directory, and inspect the partition with cordwood topic safety TOPIC",
 	DataLossPossible:   "find the affected offsets with cordwood partition history TOPIC/PARTITION, and produce those records again",
+	DeadLettersBlocked: "fix the dead-letter topic as the detail says, or unset errors.deadletterqueue.topic.name on the group",
 	TransactionOpen:    "find the producer with cordwood txn list, and let it commit or abort",
 	TransactionStuck:   "find it with cordwood txn list, and end it with cordwood txn abort",
 	OffsetsNotDurable:  "reset that config of __consumer_offsets with cordwood topic alter",

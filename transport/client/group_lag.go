@@ -13,6 +13,9 @@ func (c *Client) fillLag(ctx context.Context, g *Group) error {
 	if len(g.Partitions) == 0 {
 		return nil
 	}
+	if g.Type == GroupShare {
+		return c.fillShareLag(ctx, g)
+	}
 	readTo := map[TopicPartition]int64{}
 	for _, p := range g.Partitions {
 		readTo[TopicPartition{p.Topic, p.Partition}] = p.Committed

@@ -25,7 +25,7 @@ const (
 type ListedGroup struct {
 	Name         string `json:"name"`
 	State        string `json:"state"`        // Kafka's group state, such as Stable or Empty
-	Type         string `json:"type"`         // GroupClassic or GroupConsumer; empty: unknown
+	Type         string `json:"type"`         // GroupClassic, GroupConsumer or GroupShare; empty: unknown
 	ProtocolType string `json:"protocolType"` // consumer: its members read topics; empty: it never had members
 	Coordinator  int32  `json:"coordinator"`  // node
 }
@@ -42,6 +42,8 @@ type Group struct {
 
 	// Uncommitted is the sum over the partitions. Lag does not include it.
 	Uncommitted int64 `json:"uncommitted,omitempty"`
+
+	Share *ShareCounts `json:"share,omitempty"` // of a share group
 }
 
 // GroupMember is a member of a consumer group.
@@ -55,6 +57,8 @@ type GroupMember struct {
 	Lag        int64              `json:"lag"`      // records in its partitions; -1: unknown
 	Assigned   map[string][]int32 `json:"assigned"` // partitions by topic
 	subscribed []string           // topics; unknown while the group rebalances
+
+	Locks *int64 `json:"locks,omitempty"` // records that a member of a share group has locked; absent: unknown
 }
 
 // GroupPartition is a group's offset and lag in a partition.
@@ -71,6 +75,8 @@ type GroupPartition struct {
 
 	// Uncommitted counts all records of a partition without a committed offset. They are unread, unless the members start at the end.
 	Uncommitted int64 `json:"uncommitted,omitempty"`
+
+	Share *SharePartition `json:"share,omitempty"` // of a share group, where Member is empty
 }
 
 // NoGroupError reports a consumer group that does not exist. It is kerr.GroupIDNotFound for errors.Is.
@@ -153,6 +159,9 @@ func (c *Client) groupStates(ctx context.Context, names []string) (groups []Grou
 	names = slices.Compact(slices.Sorted(slices.Values(names)))
 	err = c.retry(ctx, func(ctx context.Context) (err error) {
 		if groups, err = c.members(ctx, names); err != nil {
+			return err
+		}
+		if err := c.fillStartOffsets(ctx, groups); err != nil {
 			return err
 		}
 		return c.fillCommitted(ctx, groups)
@@ -326,6 +335,9 @@ func (g *Group) partition(topic string, number int32) *GroupPartition {
 		g.Partitions = slices.Insert(g.Partitions, i, GroupPartition{
 			Topic: topic, Partition: number, Committed: -1, LogEnd: -1, Lag: -1, LagSeconds: -1,
 		})
+		if g.Type == GroupShare {
+			g.Partitions[i].Share = newSharePartition()
+		}
 	}
 	return &g.Partitions[i]
 }
@@ -334,10 +346,16 @@ func (g *Group) partition(topic string, number int32) *GroupPartition {
 func (c *Client) fillCommitted(ctx context.Context, groups []Group) error {
 	req := kmsg.NewPtrOffsetFetchRequest()
 	for i := range groups {
+		if groups[i].Type == GroupShare {
+			continue
+		}
 		g := kmsg.NewOffsetFetchRequestGroup()
 		g.Group = groups[i].Name
 		g.UnknownTags.Set(dialect.TagExpiry, nil)
 		req.Groups = append(req.Groups, g)
+	}
+	if len(req.Groups) == 0 {
+		return nil
 	}
 	for _, shard := range c.RequestSharded(ctx, req) {
 		if shard.Err != nil {

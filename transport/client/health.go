@@ -125,6 +125,7 @@ func (c *Client) healthOf(ctx context.Context, v *View, facts, fenced []NodeFact
 	h.add(TopicsHidden, v.hiddenDetails(v.Nodes...)...)
 	h.addTransactions(facts)
 	h.addLimits(facts)
+	h.addDeadLetters(facts)
 	h.addMirrors(v.Controller, facts)
 	h.addNodes(facts)
 	h.addWrites(v, facts, fenced)

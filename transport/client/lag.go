@@ -37,6 +37,16 @@ func (c *Client) UnreadUncommitted(ctx context.Context, readTo map[TopicPartitio
 }
 
 func (c *Client) unread(ctx context.Context, readTo map[TopicPartition]int64, isolation int8) (map[TopicPartition]Unread, error) {
+	out := map[TopicPartition]Unread{}
+	err := c.eachListedOffset(ctx, c.lagRequest(readTo, isolation), func(at TopicPartition, p *kmsg.ListOffsetsResponseTopicPartition) error {
+		out[at] = unreadOf(p, readTo[at])
+		return nil
+	})
+	return out, err
+}
+
+// lagRequest asks for the end offsets, and for the lag at the given offsets.
+func (c *Client) lagRequest(readTo map[TopicPartition]int64, isolation int8) *kmsg.ListOffsetsRequest {
 	req := kmsg.NewPtrListOffsetsRequest()
 	req.ReplicaID, req.IsolationLevel, req.TimeoutMillis = -1, isolation, c.timeoutMillis()
 	at := map[string]int{}
@@ -54,8 +64,13 @@ func (c *Client) unread(ctx context.Context, readTo map[TopicPartition]int64, is
 		dialect.RequestLag(&p.UnknownTags, offset)
 		req.Topics[i].Partitions = append(req.Topics[i].Partitions, p)
 	}
-	out := map[TopicPartition]Unread{}
-	var last error
+	return req
+}
+
+// eachListedOffset sends req to the leaders, and calls each for the partitions that succeed. It returns the last error.
+func (c *Client) eachListedOffset(
+	ctx context.Context, req *kmsg.ListOffsetsRequest, each func(TopicPartition, *kmsg.ListOffsetsResponseTopicPartition) error,
+) (last error) {
 	for _, shard := range c.RequestSharded(ctx, req) {
 		if shard.Err != nil {
 			last = shard.Err
@@ -66,14 +81,13 @@ func (c *Client) unread(ctx context.Context, readTo map[TopicPartition]int64, is
 				p := &t.Partitions[i]
 				if p.ErrorCode != 0 {
 					last = Refused(partitionName(t.Topic, p.Partition), p.ErrorCode, nil)
-					continue
+				} else if err := each(TopicPartition{t.Topic, p.Partition}, p); err != nil {
+					last = err
 				}
-				place := TopicPartition{t.Topic, p.Partition}
-				out[place] = unreadOf(p, readTo[place])
 			}
 		}
 	}
-	return out, last
+	return last
 }
 
 // unreadOf converts one partition of a response. Apache Kafka reports only the end offset, so every offset below it counts as a record.

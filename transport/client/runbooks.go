@@ -30,6 +30,7 @@ var runbooks = map[string]string{
 	ClockUnchecked:     "clocks-differ.md#clock-unchecked",
 	LimitNear:          "limits.md#limit-near",
 	LimitReached:       "limits.md#limit-reached",
+	DeadLettersBlocked: "share-groups.md#blocked-dead-letters",
 	MirrorSilent:       "mirror-status.md#silent-copier",
 	MirrorStopped:      "mirror-status.md#stopped-partitions",
 	MirrorProblems:     "mirror-status.md#copier-problems",

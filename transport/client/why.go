@@ -42,6 +42,8 @@ type Why struct {
 	Unread      int64 `json:"unread"`
 	Uncommitted int64 `json:"uncommitted"`
 	Partial     bool  `json:"partial"`
+
+	Share *ShareCounts `json:"share,omitempty"` // of a share group, whose unread records are the unfinished ones
 }
 
 // Stall lists the partitions of one member, or unassigned ones, whose offsets do not advance.
@@ -95,6 +97,9 @@ func (c *Client) WhyGroup(ctx context.Context, name string) (*Why, error) {
 		return nil, err
 	}
 	w := &groupDiagnosis{Group: &groups[0], history: *history}
+	if w.Type == GroupShare {
+		return c.whyShareGroup(ctx, w), nil
+	}
 	if err := c.fillUncommitted(ctx, w); err != nil {
 		return nil, err
 	}

@@ -147,6 +147,9 @@ func serveReset(q *apiRequest) (any, error) {
 		}
 		offsets[p] = c.To
 	}
+	if g.Type == client.GroupShare {
+		return Done{true}, q.client.ResetShareGroup(q, g.Name, offsets)
+	}
 	return Done{true}, q.client.CommitGroup(q, g.Name, offsets)
 }
 

@@ -41,6 +41,8 @@ type GroupRow struct {
 	// Uncommitted counts the records of partitions without a committed offset. They are unread, unless the members start at the end.
 	Uncommitted int64  `json:"uncommitted"`
 	LagOmits    string `json:"lagOmits"` // what Lag leaves out; empty: nothing
+
+	Share *client.ShareCounts `json:"share,omitempty"` // of a share group, whose lag counts the unfinished records
 }
 
 func serveGroups(q *apiRequest) (any, error) {
@@ -79,7 +81,7 @@ func (a *session) allGroups(ctx context.Context) (groupList, error) {
 		}
 		var names []string
 		for _, g := range listed {
-			if g.ProtocolType == "consumer" || g.ProtocolType == "" {
+			if g.ProtocolType == "consumer" || g.ProtocolType == "" || g.Type == client.GroupShare {
 				names = append(names, g.Name)
 			}
 		}
@@ -141,6 +143,9 @@ func (a *session) blockedPartitions(ctx context.Context) (map[client.TopicPartit
 func groupRow(g *client.Group, blocked map[client.TopicPartition]bool, now time.Time) GroupRow {
 	r := GroupRow{Name: g.Name, Level: levelOK, Says: "keeping up", Topics: []string{}, Members: len(g.Members),
 		Lag: g.Lag, Seconds: g.LagSeconds, Uncommitted: g.Uncommitted, LagOmits: g.LagOmits()}
+	if g.Type == client.GroupShare {
+		return shareGroupRow(g, r)
+	}
 	// A member with a backlog may work on one of its partitions for a long time, so a commit in any backlog shows that it is alive.
 	lastCommit := map[string]int64{}
 	for _, p := range g.Partitions {
@@ -195,6 +200,8 @@ type Group struct {
 	Why         string           `json:"why"` // diagnosis of its progress
 	Rebalances  []Rebalance      `json:"rebalances"`
 	Partitions  []GroupPartition `json:"partitions"`
+
+	Locks []MemberLocks `json:"locks,omitempty"` // of a share group
 }
 
 // GroupPartition is a group's committed offset and lag in one partition.
@@ -208,6 +215,8 @@ type GroupPartition struct {
 
 	End         int64 `json:"end"`         // last stable offset; -1: unknown
 	Uncommitted int64 `json:"uncommitted"` // its records, if it has no committed offset
+
+	Share *client.SharePartition `json:"share,omitempty"` // of a share group, whose start offset is Committed
 }
 
 // Rebalance is a past or running rebalance.
@@ -233,10 +242,13 @@ func serveGroup(q *apiRequest) (any, error) {
 		if m.Host != "" {
 			names[m.ID] += " at " + m.Host
 		}
+		if g.Type == client.GroupShare {
+			out.Locks = append(out.Locks, MemberLocks{ID: m.ID, Member: names[m.ID], Locks: *cmp.Or(m.Locks, new(int64(-1)))})
+		}
 	}
 	for _, p := range g.Partitions {
 		out.Partitions = append(out.Partitions, GroupPartition{Topic: p.Topic, Partition: p.Partition, Member: names[p.Member],
-			Committed: p.Committed, Lag: p.Lag, Seconds: p.LagSeconds, End: p.LogEnd, Uncommitted: p.Uncommitted})
+			Committed: p.Committed, Lag: p.Lag, Seconds: p.LagSeconds, End: p.LogEnd, Uncommitted: p.Uncommitted, Share: p.Share})
 	}
 	why, err := q.client.WhyGroup(q, name)
 	if err != nil {

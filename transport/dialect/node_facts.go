@@ -18,6 +18,8 @@ type NodeFacts struct {
 	Transactions []LongTransaction `json:"transactions,omitempty"` // in partitions that it leads
 	WeakOffsets  []string          `json:"weakOffsets,omitempty"`  // metadata.WeakSettings of __consumer_offsets, if transactions are in use
 
+	DeadLetters []BlockedDeadLetters `json:"deadLetters,omitempty"` // in partitions that it leads
+
 	Limits []LimitUsage `json:"limits,omitempty"` // only those that are near or reached
 
 	Logs *LogSizes `json:"logs,omitempty"` // absent from earlier releases

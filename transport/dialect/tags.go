@@ -67,7 +67,8 @@ const (
 	TagImportWriter uint32 = 10152
 	TagMirror       uint32 = 10153
 
-	TagShareState = group.TagShareState // 10175
+	TagShareDelivery uint32 = 10170
+	TagShareState           = group.TagShareState // 10175
 )
 
 // privateField documents a private tagged field.
@@ -213,6 +214,9 @@ var fields = []privateField{
 		"request, JSON: create, delete, claim, update, resume or hold a mirror; when listing, a mirror's name, or nothing for all; " +
 			"response, JSON: the command's raft index, or the mirrors. Kafka's lists are empty then"},
 
+	{TagShareDelivery, "ListOffsets", "both", "partition",
+		"request: the id of a share group, the same in all partitions; response, JSON: its start offset, locks and retries at the leader, " +
+			"and field 10025 then refers to that start offset; empty if no session or lock keeps them in memory. Requires Describe on the group"},
 	{TagShareState, "ReadShareGroupState", "both", "partition",
 		"between nodes; request: 1 to get only the current token and state epoch, and change nothing; response: fencing token int64, " +
 			"leader epoch of the last write int32, loss epoch int32, compact array of the writer's leader epochs int32 and their end offsets int64"},

@@ -4,6 +4,7 @@ import { spark } from '../chart.js';
 import { plainTable, row, csvButton, sortable } from '../table.js';
 import { quote } from '../change.js';
 import { resetOffsets, deleteGroup } from '../group_changes.js';
+import { shareTables } from '../share_group.js';
 import { poll } from '../source.js';
 
 /** Returns the group that the URL selects. Links of earlier releases have it in the fragment, where #main is the skip link's target. */
@@ -63,7 +64,8 @@ export function groups() {
 	$('#list').append(errorBox, left);
 	$('#detail').append(detailErrorBox, right);
 	const offsets = offsetsTable();
-	$('#offsets').append(offsets.el);
+	const queue = shareTables();
+	$('#offsets').append(offsets.el, queue.el);
 	let chosen = groupInUrl(),
 		selected = null; // the latest details of the chosen group; its row shows the same figures
 
@@ -159,7 +161,7 @@ export function groups() {
 		(g) => {
 			if (!right.firstChild) right.append(...sections);
 			setText(head, g.name);
-			setText(subtitle, `${g.members ? count(g.members, 'member') : 'No members'}, ${g.protocol} protocol, coordinated by ${g.coordinator}`);
+			setText(subtitle, `${g.members ? count(g.members, 'member') : 'No members'}, ${g.share ? 'share group' : `${g.protocol} protocol`}, coordinated by ${g.coordinator}`);
 			diagnosis.className = `answer ${{ stuck: 'bad', rebalances: 'wait', unclear: 'none', moves: 'ok' }[g.verdict] || g.level}`;
 			setText(title, { stuck: 'Stalled', rebalances: 'Rebalancing', unclear: 'Unknown', moves: 'Making progress' }[g.verdict] || g.says);
 			// The diagnosis samples the lag again, so for a group in progress its figure would differ from the partitions below.
@@ -168,8 +170,9 @@ export function groups() {
 			if (last.groups.length) draw(last);
 			resetButton.disabled = deleteButton.disabled = g.members > 0;
 			busy.hidden = g.members === 0;
-			offsets.el.hidden = false;
-			offsets.show(g);
+			offsets.el.hidden = Boolean(g.share);
+			queue.el.hidden = !g.share;
+			(g.share ? queue : offsets).show(g);
 			list(
 				rebalances,
 				g.rebalances.length ? g.rebalances.slice(0, 5) : [{ none: true }],
@@ -190,6 +193,7 @@ export function groups() {
 		selected = null;
 		right.replaceChildren();
 		offsets.el.hidden = true;
+		queue.el.hidden = true;
 	}
 	function choose(click, name) {
 		if (click.ctrlKey || click.metaKey || click.shiftKey) return; // opens another tab or window
