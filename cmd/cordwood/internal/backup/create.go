@@ -134,11 +134,17 @@ func (c *creation) describe(ctx context.Context) (err error) {
 		c.warnings = append(c.warnings, "the source has no topic ids: all records are copied each time, and a re-created topic may go unnoticed")
 	}
 	for _, o := range offsets {
+		if o.Share {
+			continue
+		}
 		if !utf8.ValidString(o.Group) {
 			c.omit("the offset of group %q in %s/%d: the name is not UTF-8", o.Group, o.Topic, o.Partition)
 		} else if o.Partition < partitions[o.Topic] {
 			c.m.Offsets = append(c.m.Offsets, groupOffset{o.Group, o.Topic, o.Partition, o.Offset, []byte(o.Metadata)})
 		}
+	}
+	if err := c.describeShareGroups(ctx, offsets, partitions); err != nil {
+		return err
 	}
 	if c.opt.SkipAccess {
 		return nil
@@ -206,5 +212,6 @@ func (c *creation) dropDeletedTopics(ctx context.Context) error {
 	// The copies still point into the old slice, for a last checkpoint.
 	c.m.Topics = slices.DeleteFunc(slices.Clone(c.m.Topics), func(t topic) bool { return c.gone[t.Name] })
 	c.m.Offsets = slices.DeleteFunc(c.m.Offsets, func(o groupOffset) bool { return c.gone[o.Topic] })
+	c.m.keepShareOffsets(func(topic string) bool { return !c.gone[topic] })
 	return nil
 }

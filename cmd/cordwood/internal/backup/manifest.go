@@ -62,6 +62,9 @@ type manifest struct {
 	Offsets []groupOffset `json:"groupOffsets"`
 	ACLs    []access.Rule `json:"acls"`
 	Quotas  []quota       `json:"quotas"`
+
+	ShareGroups []shareGroup `json:"shareGroups,omitempty"`
+
 	// Omitted describes what existed when the backup started, but could not be copied.
 	Omitted []string `json:"omitted,omitempty"`
 
@@ -244,6 +247,13 @@ func (m *manifest) check(key string) error {
 	for _, o := range m.Offsets {
 		if o.Partition < 0 || int(o.Partition) >= partitions[o.Topic] || o.Offset < 0 {
 			return fmt.Errorf("group %q has an invalid offset in %q", o.Group, o.Topic)
+		}
+	}
+	for _, g := range m.ShareGroups {
+		for _, o := range g.Offsets {
+			if o.Partition < 0 || int(o.Partition) >= partitions[o.Topic] || o.Offset < 0 {
+				return fmt.Errorf("share group %q has an invalid offset in %q", g.Name, o.Topic)
+			}
 		}
 	}
 	return nil

@@ -161,10 +161,14 @@ func (r *restoration) restoreClaimed(ctx context.Context, claimed map[string]met
 func (r *restoration) planGroups(ctx context.Context) int {
 	if skip := r.opt.SkipGroups; skip != nil {
 		r.m.Offsets = slices.DeleteFunc(r.m.Offsets, func(o groupOffset) bool { return skip.Matches(o.Group) })
+		r.m.ShareGroups = slices.DeleteFunc(r.m.ShareGroups, func(g shareGroup) bool { return skip.Matches(g.Name) })
 	}
 	inRenamed := map[string]bool{}
 	for _, o := range r.m.Offsets {
 		inRenamed[o.Group] = inRenamed[o.Group] || r.newName(o.Topic) != o.Topic
+	}
+	for _, g := range r.m.ShareGroups {
+		inRenamed[g.Name] = slices.ContainsFunc(g.Offsets, func(o startOffset) bool { return r.newName(o.Topic) != o.Topic })
 	}
 	if len(r.opt.Rename) == 0 {
 		return len(inRenamed)
@@ -184,21 +188,20 @@ func (r *restoration) planGroups(ctx context.Context) int {
 // commitOffsets restores the group offsets. One beyond the end of the backup would skip the records that are produced next.
 func (r *restoration) commitOffsets(ctx context.Context, claimed map[string]metadata.ImportRef) error {
 	topics := r.m.topicsByName()
-	var commits [][]logcopy.GroupOffset // one for each group and topic
-	for i, o := range r.m.Offsets {
+	all, err := r.offsetsToRestore(ctx)
+	if err != nil {
+		return err
+	}
+	for i := range all {
+		o := &all[i]
 		if end := topics[o.Topic].Partitions[o.Partition].End; o.Offset > end {
 			r.warn("group %s was at offset %d of %s/%d, beyond the end: it continues at %d", o.Group, o.Offset, o.Topic, o.Partition, end)
 			o.Offset = end
 		}
-		if i == 0 || o.Group != r.m.Offsets[i-1].Group || o.Topic != r.m.Offsets[i-1].Topic {
-			commits = append(commits, nil)
-		}
-		commits[len(commits)-1] = append(commits[len(commits)-1], logcopy.GroupOffset{
-			Group: o.Group, Topic: r.newName(o.Topic), Partition: o.Partition, Offset: o.Offset, Metadata: string(o.Metadata),
-		})
+		o.Topic = r.newName(o.Topic)
 	}
 	groups := map[string]bool{}
-	err := logcopy.Each(ctx, r.Parallel, commits, func(ctx context.Context, offsets []logcopy.GroupOffset) error {
+	err = logcopy.Each(ctx, r.Parallel, logcopy.ByGroupAndTopic(all), func(ctx context.Context, offsets []logcopy.GroupOffset) error {
 		first := offsets[0]
 		skipped, err := r.target.CommitImported(ctx, claimed[first.Topic], offsets)
 		r.mu.Lock()

@@ -40,6 +40,9 @@ func (r *restoration) selectACLs() ([]access.Rule, error) {
 	for _, o := range r.m.Offsets {
 		groups = append(groups, o.Group)
 	}
+	for _, g := range r.m.ShareGroups {
+		groups = append(groups, g.Name)
+	}
 	selected, omitted, err := r.opt.ACLs.Select(r.m.ACLs, topics, groups)
 	r.result.Warnings = append(r.result.Warnings, omitted...)
 	return selected, err

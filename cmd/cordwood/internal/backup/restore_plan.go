@@ -60,6 +60,7 @@ func (r *restoration) selectTopics() error {
 	}
 	r.m.Topics = slices.DeleteFunc(r.m.Topics, func(t topic) bool { return !r.opt.Topics.Matches(t.Name) })
 	r.m.Offsets = slices.DeleteFunc(r.m.Offsets, func(o groupOffset) bool { return !r.opt.Topics.Matches(o.Topic) })
+	r.m.keepShareOffsets(r.opt.Topics.Matches)
 	if len(r.m.Topics) == 0 {
 		return fmt.Errorf("%w: no topic of backup %s is selected", ErrRefused, r.m.ID)
 	}

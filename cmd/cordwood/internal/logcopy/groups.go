@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/fsm/metadata"
+	"cordwood/transport/client"
 )
 
 // GroupOffset is a committed offset. It has no leader epoch, which would mean nothing in another cluster.
@@ -23,6 +24,7 @@ type GroupOffset struct {
 	Partition int32
 	Offset    int64
 	Metadata  string
+	Share     bool // it is the start offset of a share group
 }
 
 // offsetSet collects group offsets. Its keys have neither offset nor metadata.
@@ -30,7 +32,7 @@ type offsetSet map[GroupOffset]GroupOffset
 
 // GroupOffsets returns the offsets of all groups in the selected topics, sorted. It waits for transactions that are committing offsets.
 func (c *Conn) GroupOffsets(ctx context.Context, selects func(topic string) bool, wait time.Duration) ([]GroupOffset, error) {
-	groups, err := c.GroupNames(ctx)
+	groups, shareGroups, err := c.listGroups(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list groups: %w", err)
 	}
@@ -44,19 +46,32 @@ func (c *Conn) GroupOffsets(ctx context.Context, selects func(topic string) bool
 			return nil, err
 		}
 	}
+	for pending := range slices.Chunk(shareGroups, namesPerRequest) {
+		err := c.Retry(ctx, func(ctx context.Context) (err error) {
+			pending, err = all.fetchShared(ctx, c, pending, selects)
+			return err
+		})
+		if err != nil {
+			return nil, err
+		}
+	}
 	return all.sorted(), nil
 }
 
 // CurrentGroupOffsets is GroupOffsets without waiting: it returns what was committed before any transaction in progress. If some groups
 // fail, it returns the offsets of the others with the error.
 func (c *Conn) CurrentGroupOffsets(ctx context.Context, selects func(topic string) bool) ([]GroupOffset, error) {
-	groups, err := c.GroupNames(ctx)
+	groups, shareGroups, err := c.listGroups(ctx)
 	if err != nil {
 		return nil, fmt.Errorf("list groups: %w", err)
 	}
 	all := offsetSet{}
 	for groups := range slices.Chunk(groups, namesPerRequest) {
 		_, failure := all.fetch(ctx, c, groups, selects)
+		err = cmp.Or(err, failure)
+	}
+	for groups := range slices.Chunk(shareGroups, namesPerRequest) {
+		_, failure := all.fetchShared(ctx, c, groups, selects)
 		err = cmp.Or(err, failure)
 	}
 	return all.sorted(), err
@@ -78,10 +93,10 @@ func (s offsetSet) fetch(ctx context.Context, c *Conn, groups []string, selects 
 				return
 			}
 			if err = cmp.Or(err, o.Err); o.Err == nil {
-				s[key] = GroupOffset{group, o.Topic, o.Partition, o.At, o.Metadata}
+				s[key] = GroupOffset{Group: group, Topic: o.Topic, Partition: o.Partition, Offset: o.At, Metadata: o.Metadata}
 			}
 		})
-		if err != nil && !errors.Is(err, kerr.GroupIDNotFound) { // deleted since, or a share group
+		if err != nil && !errors.Is(err, kerr.GroupIDNotFound) { // deleted since
 			failed, last = append(failed, group), fmt.Errorf("offsets of group %s: %w", group, err)
 		}
 	}
@@ -107,9 +122,15 @@ func ByGroupAndTopic(offsets []GroupOffset) (runs [][]GroupOffset) {
 	return runs
 }
 
-// GroupNames lists the groups of all coordinators. ListGroups silently omits those of a coordinator that is down or moving, so the
-// offsets topic must keep its leaders during the request.
-func (c *Conn) GroupNames(ctx context.Context) (names []string, err error) {
+// GroupNames lists the groups of all coordinators, sorted.
+func (c *Conn) GroupNames(ctx context.Context) ([]string, error) {
+	names, shareGroups, err := c.listGroups(ctx)
+	return slices.Sorted(slices.Values(slices.Concat(names, shareGroups))), err
+}
+
+// listGroups returns the share groups apart from the others. ListGroups silently omits the groups of a coordinator that is down or
+// moving, so the offsets topic must keep its leaders during the request.
+func (c *Conn) listGroups(ctx context.Context) (names, shareGroups []string, err error) {
 	err = retry(ctx, c.timeout, func(ctx context.Context) error {
 		before, err := c.coordinators(ctx)
 		if err != nil {
@@ -122,9 +143,13 @@ func (c *Conn) GroupNames(ctx context.Context) (names []string, err error) {
 		if err != nil {
 			return err
 		}
-		names = nil
+		names, shareGroups = nil, nil
 		for _, g := range resp.Groups {
-			names = append(names, g.Group)
+			if g.GroupType == client.GroupShare {
+				shareGroups = append(shareGroups, g.Group)
+			} else {
+				names = append(names, g.Group)
+			}
 		}
 		after, err := c.coordinators(ctx)
 		if err == nil && !maps.Equal(before, after) {
@@ -133,7 +158,8 @@ func (c *Conn) GroupNames(ctx context.Context) (names []string, err error) {
 		return err
 	})
 	slices.Sort(names)
-	return slices.Compact(names), err
+	slices.Sort(shareGroups)
+	return slices.Compact(names), slices.Compact(shareGroups), err
 }
 
 // coordinators returns the leaders of the offsets topic; none if it does not exist or ACLs hide it.

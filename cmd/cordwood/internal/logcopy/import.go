@@ -202,6 +202,9 @@ const (
 // CommitImported commits one group's offsets in a claimed topic. It returns why it left offsets alone: the group has members, or a
 // client has committed its own. The caller keeps the offsets at or below the high watermark.
 func (c *Conn) CommitImported(ctx context.Context, topic metadata.ImportRef, offsets []GroupOffset) (skipped string, err error) {
+	if offsets[0].Share {
+		return c.importStartOffsets(ctx, topic, offsets)
+	}
 	t := kmsg.OffsetCommitRequestTopic{Topic: offsets[0].Topic, TopicID: topic.Topic}
 	for _, o := range offsets {
 		p := kmsg.NewOffsetCommitRequestTopicPartition()

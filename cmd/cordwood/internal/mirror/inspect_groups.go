@@ -33,9 +33,6 @@ func (l *Link) inspectGroups(ctx context.Context, i *inspection, names []string)
 		i.block("source: list groups: %w", err)
 	}
 	for _, g := range groups {
-		if g.Type == "share" {
-			i.warnings = append(i.warnings, fmt.Errorf("share group %s of the source is not migrated", g.Name))
-		}
 		_, hasOffsets := slices.BinarySearch(withOffsets, g.Name)
 		if consumes, err := consumes(ctx, conn, g, hasOffsets, selected); err != nil {
 			i.block("source: group %s: %w", g.Name, err)
@@ -94,6 +91,7 @@ func consumes(ctx context.Context, c *client.Client, listed client.ListedGroup, 
 	switch {
 	case listed.State == "Empty" || listed.State == "Dead":
 		return false, nil
+	case listed.Type == client.GroupShare:
 	case listed.State != "" && (listed.State != "Stable" || listed.ProtocolType != "consumer"): // Kafka lists no state before 2.6
 		return hasOffsets, nil
 	}
@@ -104,6 +102,8 @@ func consumes(ctx context.Context, c *client.Client, listed client.ListedGroup, 
 		return false, err
 	}
 	g := &described[0]
-	assigned := slices.ContainsFunc(g.Partitions, func(p client.GroupPartition) bool { return p.Member != "" && topics[p.Topic] })
+	assigned := slices.ContainsFunc(g.Partitions, func(p client.GroupPartition) bool {
+		return topics[p.Topic] && (p.Member != "" || p.Share != nil && p.Share.Members > 0)
+	})
 	return assigned || len(g.Members) > 0 && g.State != "Stable" && hasOffsets, nil
 }

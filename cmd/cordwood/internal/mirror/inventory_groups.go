@@ -29,15 +29,17 @@ func (v *inventory) addGroups(ctx context.Context, records []*TopicComparison, r
 	groups := map[string]Item{}
 	for _, g := range listed {
 		groups[g.Name] = Item{"group", g.Name, VerdictNotComparable, "it has no committed offsets"}
-		if g.Type == "share" {
-			groups[g.Name] = Item{"group", g.Name, VerdictDifferent, "share groups are not migrated"}
-		}
 	}
 	c := newOffsetComparison(here, records, running)
 	for _, o := range there {
 		verdict, detail := c.compare(o)
 		if slices.Index(offsetSeverity, verdict) > slices.Index(offsetSeverity, groups[o.Group].Verdict) {
 			groups[o.Group] = Item{"group", o.Group, verdict, detail}
+		}
+	}
+	for _, name := range logcopy.ShareGroupsOf(there) {
+		if item := groups[name]; item.Verdict == VerdictEqual {
+			groups[name] = v.compareShareConfigs(ctx, item)
 		}
 	}
 	for _, item := range groups {
@@ -48,6 +50,7 @@ func (v *inventory) addGroups(ctx context.Context, records []*TopicComparison, r
 type groupPartition struct {
 	group, topic string
 	partition    int32
+	share        bool
 }
 
 // offsetComparison judges the source's group offsets.
@@ -60,7 +63,7 @@ type offsetComparison struct {
 func newOffsetComparison(target []logcopy.GroupOffset, records []*TopicComparison, running bool) *offsetComparison {
 	c := &offsetComparison{target: map[groupPartition]int64{}, topics: map[string]*TopicComparison{}, running: running}
 	for _, o := range target {
-		c.target[groupPartition{o.Group, o.Topic, o.Partition}] = o.Offset
+		c.target[groupPartition{o.Group, o.Topic, o.Partition, o.Share}] = o.Offset
 	}
 	for _, t := range records {
 		c.topics[t.Source] = t
@@ -73,7 +76,7 @@ func (c *offsetComparison) compare(o logcopy.GroupOffset) (_ Verdict, detail str
 	if t == nil {
 		return VerdictLeftOut, "its topics are not selected"
 	}
-	have, committed := c.target[groupPartition{o.Group, t.Name, o.Partition}]
+	have, committed := c.target[groupPartition{o.Group, t.Name, o.Partition, o.Share}]
 	detail = fmt.Sprintf("%s/%d: offset %d in the source and none here", t.Name, o.Partition, o.Offset)
 	if committed {
 		detail = fmt.Sprintf("%s/%d: offset %d in the source and %d here", t.Name, o.Partition, o.Offset, have)

@@ -86,7 +86,12 @@ func (c *copier) commitOffsets(ctx context.Context, s *snapshot, m *measurement,
 	}
 	offsets := c.localOffsets(s.offsets, ends)
 	var outcome commitOutcome
-	_ = step(ctx, func(ctx context.Context) error { // the outcome has the errors
+	var shared shareOutcome
+	_ = step(ctx, func(ctx context.Context) error { // the outcomes have the errors
+		offsets, shared = c.prepareShareGroups(ctx, offsets)
+		return nil
+	})
+	_ = step(ctx, func(ctx context.Context) error {
 		outcome = c.commit(ctx, slices.DeleteFunc(slices.Clone(offsets), func(o logcopy.GroupOffset) bool { return c.offsets.committed[o] }))
 		return nil
 	})
@@ -94,8 +99,8 @@ func (c *copier) commitOffsets(ctx context.Context, s *snapshot, m *measurement,
 	for _, o := range offsets {
 		c.offsets.committed[o] = !outcome.left[o]
 	}
-	found.add(slices.Concat(outcome.failed, outcome.busy, outcome.own)...)
-	if len(outcome.failed) == 0 {
+	found.add(slices.Concat(outcome.failed, outcome.busy, outcome.own, shared.failed, shared.warnings)...)
+	if len(outcome.failed)+len(shared.failed) == 0 {
 		m.offsetsAt = s.at
 	}
 }

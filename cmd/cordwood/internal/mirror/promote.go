@@ -175,13 +175,15 @@ func (l *Link) finishCopy(ctx context.Context, settled *inspection) (warnings []
 	if err != nil {
 		return nil, err
 	}
-	outcome := l.commit(ctx, settled.offsets)
+	offsets, shared := l.prepareShareGroups(ctx, settled.offsets)
+	blockers, warnings = append(blockers, shared.failed...), problemTexts(shared.warnings)
+	outcome := l.commit(ctx, offsets)
 	for _, o := range have {
 		delete(outcome.left, o)
 	}
 	if blockers = append(blockers, outcome.failed...); len(outcome.left) > 0 {
-		outcome = l.commit(ctx, slices.DeleteFunc(slices.Clone(settled.offsets), func(o logcopy.GroupOffset) bool { return !outcome.left[o] }))
-		blockers, warnings = slices.Concat(blockers, outcome.failed, outcome.busy), problemTexts(outcome.own)
+		outcome = l.commit(ctx, slices.DeleteFunc(slices.Clone(offsets), func(o logcopy.GroupOffset) bool { return !outcome.left[o] }))
+		blockers, warnings = slices.Concat(blockers, outcome.failed, outcome.busy), append(warnings, problemTexts(outcome.own)...)
 	}
 	if len(blockers) > 0 {
 		return nil, &BlockedError{blockers}
