@@ -39,6 +39,7 @@ type tortureOptions struct {
 	transactions  bool
 	followerReads bool
 	tiered        bool
+	shareGroup    bool
 
 	bootstrap []string
 	commands  torture.Commands
@@ -107,6 +108,7 @@ func newTortureCommand(a *app) *cobra.Command {
 	f.BoolVar(&o.transactions, "transactions", false, "Use transactions of both protocol versions, with delayed Produce and EndTxn requests")
 	f.BoolVar(&o.followerReads, "follower-reads", false, "Give nodes and consumers racks, so that consumers fetch from followers")
 	f.BoolVar(&o.tiered, "tiered", false, "Tier every topic that is not compacted, with minimal local retention; adds store faults")
+	f.BoolVar(&o.shareGroup, "share-group", false, "Also read all topics with a share group, and check its deliveries and dead letters")
 	f.DurationVar(&o.roundTrip, "round-trip", 0, "Constant round-trip time between the nodes, such as 70ms; faults apply on top of it")
 	f.BoolVar(&o.keep, "keep", false, "Keep the nodes' directories even if the run passes; with --bootstrap, keep the topics")
 	f.StringSliceVar(&o.bootstrap, "bootstrap", nil, "Test this running cluster; the -cmd flags decide which faults are possible")
@@ -157,6 +159,8 @@ func (o *tortureOptions) check() error {
 		return usage("--secured: " + workload.ErrPlainOnly.Error())
 	case o.tiered && o.compose != "":
 		return usage("--tiered is for local nodes, or with --bootstrap for nodes that have a tier.url")
+	case o.shareGroup && len(o.bootstrap) > 0:
+		return usage("--share-group changes broker configs, so it is not for a running cluster")
 	case o.rate < 0:
 		return usage("--rate must not be negative")
 	}
@@ -210,6 +214,9 @@ func (o *tortureOptions) flags() []string {
 	if o.tiered {
 		out = append(out, "--tiered")
 	}
+	if o.shareGroup {
+		out = append(out, "--share-group")
+	}
 	if o.secured {
 		out = append(out, "--secured")
 	}
@@ -256,6 +263,7 @@ func (a *app) runTorture(ctx context.Context, o *tortureOptions, cluster *tortur
 		Place: cluster, Duration: o.duration, Faults: o.faults, Period: o.period, Recovery: o.recovery, Session: cluster.session,
 		Seed: o.seed, Processes: o.processes, Rate: o.rate, Client: o.client, Program: buildVersion(), Flags: o.flags(),
 		Progress: a.tortureProgress(), Transactions: o.transactions, FollowerReads: o.followerReads, Tiered: o.tiered,
+		ShareGroup: o.shareGroup,
 	}
 	if o.history != "" {
 		f, ferr := os.Create(o.history)

@@ -39,6 +39,8 @@ type tortureView struct {
 
 	FollowerRecords *int64 `json:"followerRecords,omitempty"` // records that followers served to consumers
 
+	Shares map[string]int `json:"shareGroup,omitempty"` // deliveries, confirmed acknowledgements and dead letters
+
 	Availability []tortureAvailability `json:"availability"` // by fault and commit rule
 
 	Coverage     *recorded.Coverage    `json:"faultCoverage,omitempty"` // absent: the history does not record it
@@ -61,7 +63,7 @@ func newTortureView(r *torture.Result) *tortureView {
 		Clients: r.Clients, Renewed: r.Renewed, Stuck: r.Stuck, Faults: r.Faults, Classes: map[string]int{}, Failed: []string{},
 		Skipped: r.Skipped,
 		Losses:  len(h.Losses), Unavailable: []tortureOutage{}, Events: r.Events, Transactions: r.Transactions,
-		FollowerRecords: r.FollowerRecords, Availability: viewAvailability(r.Availability),
+		FollowerRecords: r.FollowerRecords, Shares: r.Shares, Availability: viewAvailability(r.Availability),
 		Coverage: h.Coverage, Segments: r.Segments, Explanations: torture.Explain(r),
 	}
 	for i := range h.Ops {
@@ -111,6 +113,9 @@ func (v *tortureView) table(w io.Writer, wide bool) {
 	}
 	if len(v.Transactions) > 0 {
 		_, _ = fmt.Fprintf(w, "transactions: %s\n", counted(v.Transactions))
+	}
+	if len(v.Shares) > 0 {
+		_, _ = fmt.Fprintf(w, "share group: %s\n", counted(v.Shares))
 	}
 	if v.FollowerRecords != nil {
 		_, _ = fmt.Fprintf(w, "followers served %s to consumers\n", count(int(*v.FollowerRecords), "record"))

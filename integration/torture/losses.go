@@ -12,6 +12,7 @@ import (
 	"cordwood/configs/logmsg"
 	"cordwood/integration/torture/history"
 	"cordwood/integration/torture/nemesis"
+	"cordwood/integration/torture/workload"
 )
 
 // Event is something that happens to the log of a replica. A run in which it never does proves nothing about it.
@@ -92,6 +93,9 @@ func (r *Remains) parseLog(log io.Reader, h *history.Header) error {
 		l.From = max(l.From, l.First)
 		if l.Topic == offsetsTopic {
 			r.Losses = append(r.Losses, history.Loss{Key: history.OffsetsKey, From: l.From, To: noEnd, At: l.Time.Sub(h.Began)})
+		}
+		if l.Topic == workload.DeadLetterTopic {
+			r.Losses = append(r.Losses, history.Loss{Key: history.DeadLettersKey, From: l.From, To: noEnd, At: l.Time.Sub(h.Began)})
 		}
 		for key, k := range h.Keys {
 			if h.Topics[k.Topic].Name == l.Topic && k.Partition == l.Partition {

@@ -10,6 +10,7 @@ import (
 	"time"
 
 	"cordwood/integration/torture/history"
+	"cordwood/integration/torture/workload"
 )
 
 // page is the data of the report's template.
@@ -191,6 +192,9 @@ func during(faults []history.Fault, s Silence) string {
 func keyName(h *history.History, key int) string {
 	if key == history.OffsetsKey {
 		return offsetsTopic
+	}
+	if key == history.DeadLettersKey {
+		return workload.DeadLetterTopic
 	}
 	k := h.Header.Keys[key]
 	return fmt.Sprintf("%s/%d", h.Header.Topics[k.Topic].Name, k.Partition)

@@ -62,6 +62,8 @@ func (r *recorder) Position(p history.Position) {
 	keep(r, &r.h.Positions, p, (*history.Writer).Position)
 }
 
+func (r *recorder) share(e history.ShareEvent) { keep(r, &r.h.Shares, e, (*history.Writer).Share) }
+
 func (r *recorder) fault(f history.Fault) { keep(r, &r.h.Faults, f, (*history.Writer).Fault) }
 
 // faults returns the faults that have ended.

@@ -42,6 +42,8 @@ type Options struct {
 	FollowerReads bool
 	// Tiered tiers every topic that is not compacted, with minimal local retention. The nodes need an object store.
 	Tiered bool
+	// ShareGroup adds a share group that reads all topics. It changes broker configs of the cluster.
+	ShareGroup bool
 }
 
 // Progress is how far a run has got.
@@ -72,6 +74,8 @@ type Result struct {
 	Transactions map[string]int // by outcome and protocol version, and their delayed requests
 
 	FollowerRecords *int64 // records that followers served to consumers; nil: not counted
+
+	Shares map[string]int // what the share group did; empty: there was none
 
 	Availability []Availability // by fault and commit rule
 
@@ -183,6 +187,9 @@ func (r *runner) prepare(ctx context.Context) error {
 			return err
 		}
 	}
+	if err := r.prepareShareGroup(limited); err != nil {
+		return err
+	}
 	h, err := r.makeTopics(limited)
 	if err != nil {
 		return err
@@ -199,7 +206,7 @@ func (r *runner) prepare(ctx context.Context) error {
 		&h); err != nil {
 		return err
 	}
-	h.Began = time.Now()
+	h.Began, h.ShareGroup = time.Now(), r.opt.ShareGroup
 	if err := r.makeClients(h); err != nil {
 		return err
 	}
@@ -278,6 +285,10 @@ func names(topics []history.Topic) (out []string) {
 // drive runs the clients under faults, waits for the cluster to recover, and lets every client read everything.
 func (r *runner) drive(ctx context.Context) (err error) {
 	r.enter("running", r.opt.Duration)
+	finishShares, err := r.startShareGroup(ctx)
+	if err != nil {
+		return err
+	}
 	clients, stop := context.WithCancel(ctx)
 	driven := make(chan struct{})
 	go func() {
@@ -293,11 +304,12 @@ func (r *runner) drive(ctx context.Context) (err error) {
 		opts := append(r.opt.Place.Security().Options(), kgo.SeedBrokers(r.opt.Place.Bootstrap()...))
 		r.unsettled = awaitTransactions(ctx, names(h.Topics), opts...)
 	}
+	r.enter("reading", finalReadTimeout)
+	unfinished := finishShares() // first, so that the final read finds only records that the share group could get
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	r.enter("reading", finalReadTimeout)
-	r.unread = r.work.Finish(ctx, finalReadTimeout, r.unsettled == nil)
+	r.unread = errors.Join(unfinished, r.work.Finish(ctx, finalReadTimeout, r.unsettled == nil))
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
@@ -357,11 +369,13 @@ func Judge(h *history.History) *Result {
 	r := &Result{History: h, Report: history.Check(h), Timeline: timelineOf(h), Faults: map[string]int{}, Clients: map[string]int{},
 		Skipped: []string{}}
 	r.Transactions = countTransactions(h)
+	r.Shares = countShares(h)
 	r.Availability = availabilityOf(h)
 	r.Segments = segmentsOf(h)
 	noCommit := len(r.Transactions) > 0 && r.Transactions["committed"] == 0
 	neverTiered := r.Segments.Tiered != nil && r.Segments.Tiered.Happened == "no"
-	if r.Report.Exit == history.ExitOK && (r.Report.Acknowledged == 0 || noCommit || neverTiered) {
+	noAccept := h.Header.ShareGroup && r.Shares["confirmed accept"] == 0
+	if r.Report.Exit == history.ExitOK && (r.Report.Acknowledged == 0 || noCommit || neverTiered || noAccept) {
 		r.Report.Verdict, r.Report.Exit = verdictInconclusive, history.ExitUnrecovered
 	}
 	if h.Unsettled != "" {

@@ -28,6 +28,7 @@ func (o Options) Check(h *History) Report {
 	c.checkWatermarks()
 	c.checkReplicas()
 	c.checkPositions()
+	c.checkShareGroup()
 	c.checkCycles(o.WW)
 	return c.report()
 }

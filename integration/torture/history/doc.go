@@ -5,8 +5,9 @@
 //
 // Check first rebuilds the log of each key from all sends and polls (log.go). Then it looks for anomalies in values (values.go), in the
 // order of polls and sends (order.go, sends.go), in high watermarks (watermarks.go), in the replicas (replicas.go, durability.go)
-// and in cycles between operations (graph.go, cycles.go). compaction.go and expiry.go say what the cluster may have removed on
-// purpose. rules.go decides whether the topic's settings allow a finding, and verdict.go sums up each topic.
+// and in cycles between operations (graph.go, cycles.go), and in the share group (share.go). compaction.go and expiry.go say what the
+// cluster may have removed on purpose.
+// rules.go decides whether the topic's settings allow a finding, and verdict.go sums up each topic.
 //
 // Generate and Plant make healthy histories and break them in one place, to test the checker.
 //

@@ -8,7 +8,7 @@ import (
 // Version is the version of the format. Read rejects newer ones, because what they add could change a verdict.
 const Version = 5
 
-// untieredVersion is written if no topic is tiered, so that earlier releases can check the history.
+// untieredVersion is written if no topic is tiered and there is no share group, so that earlier releases can check the history.
 const untieredVersion = 4
 
 // Header is the first line of a history and describes the run.
@@ -29,6 +29,9 @@ type Header struct {
 	// Subscriptions means that some clients joined a consumer group: every third one, if its library can. Otherwise all read fixed
 	// partitions.
 	Subscriptions bool `json:"subscriptions,omitempty"`
+
+	// ShareGroup means that a share group read all keys too.
+	ShareGroup bool `json:"shareGroup,omitempty"`
 }
 
 // Tiered reports whether some topic is tiered.
@@ -233,7 +236,8 @@ type History struct {
 	Watermarks []Watermark
 	Copies     []Copy
 	Positions  []Position
-	Unsettled  string // why the cluster did not recover after the last fault; empty if it did
+	Shares     []ShareEvent // start offsets in the order in which they were read
+	Unsettled  string       // why the cluster did not recover after the last fault; empty if it did
 
 	Coverage *Coverage // nil: not recorded, as in formats before 4
 }

@@ -44,19 +44,26 @@ const (
 	StaleOffset  Kind = "stale-offset"  // a group got an older committed offset than the last one that was acknowledged
 	Resurrected  Kind = "resurrected"   // a replica of a compacted topic has a value whose deletion was acknowledged
 	DirtyRead    Kind = "dirty-read"    // a replica has another value at an offset than a client polled there
+
+	ShareSkipped       Kind = "share-skipped"        // a share group passed a record that no member received
+	DeadLetterLost     Kind = "dead-letter-lost"     // it passed a record that was delivered, but neither accepted nor a dead letter
+	ShareFinishedTwice Kind = "share-finished-twice" // it confirmed two final acknowledgements of one record
+	ShareLockedTwice   Kind = "share-locked-twice"   // two members held one lock
+	ShareStartBack     Kind = "share-start-back"     // its start offset went back
 )
 
 // Kinds are all kinds, in the order of reports.
 var Kinds = []Kind{
 	LostWrite, Unseen, LostOnNode, StaleOffset, Resurrected, InconsistentOffsets, AckOffset, DirtyRead, CopiesDiffer, WatermarkBack,
-	Phantom, AbortedRead,
+	Phantom, AbortedRead, ShareSkipped, DeadLetterLost, ShareFinishedTwice, ShareStartBack, ShareLockedTwice,
 	PrecommittedRead, Gap, Miscount, EpochBack, Duplicate, SentTwice, NonmonotonicPoll, PollSkip, IntNonmonotonicPoll,
 	IntPollSkip, NonmonotonicSend, IntNonmonotonicSend, IntSendSkip, G1c, G1cProcess, G1cRealtime, G0, G0Process, G0Realtime,
 }
 
 // orderOnly are the kinds in which records are only duplicated or reordered, but not lost, wrong or read too early.
 var orderOnly = map[Kind]bool{
-	Duplicate: true, SentTwice: true, NonmonotonicPoll: true, PollSkip: true, IntNonmonotonicPoll: true, IntPollSkip: true,
+	ShareLockedTwice: true,
+	Duplicate:        true, SentTwice: true, NonmonotonicPoll: true, PollSkip: true, IntNonmonotonicPoll: true, IntPollSkip: true,
 	NonmonotonicSend: true, IntNonmonotonicSend: true, IntSendSkip: true,
 	G1c: true, G1cProcess: true, G1cRealtime: true, G0: true, G0Process: true, G0Realtime: true,
 }

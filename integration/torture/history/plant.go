@@ -30,6 +30,8 @@ var planters = map[Kind]func(*planter) bool{
 	InconsistentOffsets: (*planter).inconsistentOffsets, AckOffset: (*planter).ackOffset, DirtyRead: (*planter).dirtyRead,
 	CopiesDiffer: (*planter).copiesDiffer, WatermarkBack: (*planter).watermarkBack, Phantom: (*planter).phantom,
 	AbortedRead: (*planter).abortedRead, PrecommittedRead: (*planter).precommittedRead, Gap: (*planter).gap,
+	ShareSkipped: (*planter).shareSkipped, DeadLetterLost: (*planter).deadLetterLost, ShareStartBack: (*planter).shareStartBack,
+	ShareFinishedTwice: (*planter).shareFinishedTwice, ShareLockedTwice: (*planter).shareLockedTwice,
 	StaleOffset: (*planter).staleOffset, Resurrected: (*planter).resurrected,
 	Miscount: (*planter).miscount, EpochBack: (*planter).epochBack, Duplicate: (*planter).duplicate, SentTwice: (*planter).sentTwice,
 	NonmonotonicPoll: (*planter).nonmonotonicPoll, PollSkip: (*planter).pollSkip,

@@ -128,6 +128,9 @@ func (r *reader) add(l *line) error {
 	case l.Position != nil:
 		h.Positions = append(h.Positions, *l.Position)
 		return l.Position.valid(&h.Header)
+	case l.Share != nil:
+		h.Shares = append(h.Shares, *l.Share)
+		return l.Share.valid(&h.Header)
 	default:
 		h.Copies = append(h.Copies, *l.Copy)
 		return l.Copy.valid(&h.Header)

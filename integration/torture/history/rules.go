@@ -30,6 +30,8 @@ type rules struct {
 
 	offsets []Loss // of committed offsets
 
+	deadLettersLost bool // the cluster reported a loss in the dead-letter topic
+
 	acksZero []bool       // by topic: its producers use acks=0
 	crashed  map[int]bool // processes of which a client crashed
 }
@@ -52,6 +54,10 @@ func rulesOf(h *History) *rules {
 		r.acksZero = append(r.acksZero, n == 0)
 	}
 	for _, l := range h.Losses {
+		if l.Key == DeadLettersKey {
+			r.deadLettersLost = true
+			continue
+		}
 		if l.Key == OffsetsKey {
 			r.offsets = append(r.offsets, l)
 			continue

@@ -36,6 +36,9 @@ func (h *History) Validate() error {
 	for i := 0; err == nil && i < len(h.Positions); i++ {
 		err = h.Positions[i].valid(&h.Header)
 	}
+	for i := 0; err == nil && i < len(h.Shares); i++ {
+		err = h.Shares[i].valid(&h.Header)
+	}
 	return err
 }
 
@@ -129,7 +132,7 @@ func (l *Loss) valid(h *Header) error {
 	if l.From < 0 || l.To < l.From || l.At < 0 || l.At > limit {
 		return fmt.Errorf("invalid loss of offsets %d to %d at time %d", l.From, l.To, l.At)
 	}
-	if l.Key == OffsetsKey {
+	if l.Key == OffsetsKey || l.Key == DeadLettersKey {
 		return nil
 	}
 	return h.hasKeys(l.Key)

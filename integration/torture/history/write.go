@@ -23,7 +23,7 @@ type Writer struct {
 // NewWriter writes the header, with the lowest version that can express it. It buffers all output until Flush or Close.
 func NewWriter(out io.Writer, h Header) (*Writer, error) {
 	h.Version = untieredVersion
-	if h.Tiered() {
+	if h.Tiered() || h.ShareGroup {
 		h.Version = Version
 	}
 	w := &Writer{out: bufio.NewWriterSize(out, 256<<10)}
@@ -49,6 +49,9 @@ func (w *Writer) Copy(c Copy) error { return w.put(line{Copy: &c}, &w.counts.Cop
 
 // Position writes an OffsetCommit or an OffsetFetch.
 func (w *Writer) Position(p Position) error { return w.put(line{Position: &p}, &w.counts.Positions) }
+
+// Share writes an event of the share group.
+func (w *Writer) Share(e ShareEvent) error { return w.put(line{Share: &e}, &w.counts.Shares) }
 
 // SetCoverage records History.Coverage, which Close writes.
 func (w *Writer) SetCoverage(c *Coverage) {
@@ -115,7 +118,7 @@ func Write(out io.Writer, h *History) error {
 	}
 	err = errors.Join(
 		each(h.Ops, w.Op), each(h.Faults, w.Fault), each(h.Losses, w.Loss), each(h.Watermarks, w.Watermark), each(h.Copies, w.Copy),
-		each(h.Positions, w.Position),
+		each(h.Positions, w.Position), each(h.Shares, w.Share),
 	)
 	if err != nil {
 		return err
