@@ -47,7 +47,7 @@ func main() {
 	flag.StringVar(&opt.kafkajs, "kafkajs", "", "path of kafkajs/client.js with its packages installed; empty: not installed")
 	flag.StringVar(&opt.confluent, "confluent", "", "path of the program built from confluent/; empty: not installed")
 	flag.StringVar(&opt.bootstrap, "bootstrap", "", "addresses of other nodes to test, such as those of a real Kafka")
-	flag.StringVar(&opt.tables, "tables", "codecs,groups,transactions,tools,configs,logins", "tables to make")
+	flag.StringVar(&opt.tables, "tables", "codecs,groups,transactions,tools,shares,configs,logins", "tables to make")
 	flag.StringVar(&opt.only, "only", "", "run only clients whose name matches this regular expression (groups: \"NAME, ASSIGNORS\")")
 	flag.IntVar(&opt.count, "count", 10_000, "records in each round")
 	flag.BoolVar(&opt.skipAbsent, "skip-absent", false, "do not fail for clients that are not installed")
@@ -132,6 +132,9 @@ func (opt options) table(ctx context.Context, seeds []string, cluster *harness.C
 		if opt.wanted("Kafka's tools") {
 			table.Tools = append(table.Tools, kafkaTools{opt.kafka}.transactions(ctx, seeds, cluster, opt.limit)...)
 		}
+	}
+	if strings.Contains(opt.tables, "shares") {
+		table.Tools = append(table.Tools, opt.shareGroups(ctx, seeds)...)
 	}
 	if strings.Contains(opt.tables, "configs") && opt.wanted("Kafka's tools") { // last on these nodes, because it restarts them
 		table.Tools = append(table.Tools, kafkaTools{opt.kafka}.brokerConfigs(ctx, seeds, cluster, opt.limit)...)

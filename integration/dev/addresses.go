@@ -67,7 +67,7 @@ func (d *directory) topicName(id [16]byte) string {
 // namesNodes reports whether the response to a request can contain addresses.
 func namesNodes(req kmsg.Request) bool {
 	switch kmsg.Key(req.Key()) {
-	case kmsg.Metadata, kmsg.FindCoordinator, kmsg.DescribeCluster:
+	case kmsg.Metadata, kmsg.FindCoordinator, kmsg.DescribeCluster, kmsg.ShareFetch, kmsg.ShareAcknowledge:
 		return true
 	case kmsg.Produce:
 		return req.GetVersion() >= 10 // KIP-951
@@ -118,6 +118,14 @@ func (d *directory) rewrite(resp kmsg.Response, localHost string) (changed bool)
 	case *kmsg.FetchResponse:
 		for i, b := range r.Brokers {
 			replace(b.NodeID, &r.Brokers[i].Host, &r.Brokers[i].Port)
+		}
+	case *kmsg.ShareFetchResponse:
+		for i, n := range r.NodeEndpoints {
+			replace(n.NodeID, &r.NodeEndpoints[i].Host, &r.NodeEndpoints[i].Port)
+		}
+	case *kmsg.ShareAcknowledgeResponse:
+		for i, n := range r.NodeEndpoints {
+			replace(n.NodeID, &r.NodeEndpoints[i].Host, &r.NodeEndpoints[i].Port)
 		}
 	}
 	return changed

@@ -28,7 +28,7 @@ const (
 
 var faultReason = "fault injected by cordwood dev"
 
-// groupState describes a group of either protocol. One of classic and consumer is set.
+// groupState describes a group of any type. classic and consumer are nil for a share group; else one of them is set.
 type groupState struct {
 	classic  *kmsg.DescribeGroupsResponseGroup
 	consumer *kmsg.ConsumerGroupDescribeResponseGroup
@@ -63,6 +63,12 @@ func describeGroup(ctx context.Context, admin *client.Client, group string) (*gr
 			}
 		}
 	}
+	if len(g.members) == 0 && admin.CheckShareGroups(ctx) == nil {
+		g = &groupState{}
+		if g.members, err = shareMembers(ctx, admin, group); err != nil {
+			return nil, err
+		}
+	}
 	if len(g.members) == 0 {
 		return nil, fmt.Errorf("group %q has no members", group)
 	}
@@ -86,6 +92,9 @@ func expireMember(ctx context.Context, admin *client.Client, group, memberID, cl
 }
 
 func removeMember(ctx context.Context, admin *client.Client, group, memberID string) error {
+	if members, err := shareMembers(ctx, admin, group); err == nil && len(members) > 0 { // it fails below the level of share groups
+		return removeShareMember(ctx, admin, group, memberID)
+	}
 	req := &kmsg.LeaveGroupRequest{Group: group, Members: []kmsg.LeaveGroupRequestMember{{MemberID: memberID, Reason: &faultReason}}}
 	resp, err := req.RequestWith(ctx, admin)
 	if err != nil {
@@ -108,6 +117,8 @@ func (c *Cluster) rebalance(ctx context.Context, admin *client.Client, group str
 			return wait.Final(err)
 		case g.consumer != nil:
 			return wait.Final(c.visitConsumerGroup(ctx, admin, g.consumer))
+		case g.classic == nil:
+			return wait.Final(fmt.Errorf("group %q is a share group, whose members keep their records in a rebalance: use expire-member", group))
 		case g.classic.State == "Stable":
 			return wait.Final(visitClassicGroup(ctx, admin, g.classic))
 		case g.classic.State == "PreparingRebalance":

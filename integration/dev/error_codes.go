@@ -67,6 +67,12 @@ var errorCodes = map[kmsg.Key]codes{
 	},
 	kmsg.OffsetFetch: {item: list(kerr.UnstableOffsetCommit), request: groupErrors(kerr.CoordinatorLoadInProgress)},
 
+	kmsg.ShareGroupHeartbeat: {request: groupErrors(kerr.CoordinatorLoadInProgress, kerr.UnknownMemberID, kerr.GroupMaxSizeReached,
+		kerr.TopicAuthorizationFailed)},
+	kmsg.ShareFetch: {request: list(kerr.ShareSessionNotFound, kerr.InvalidShareSessionEpoch, kerr.ShareSessionLimitReached,
+		kerr.GroupAuthorizationFailed)},
+	kmsg.ShareAcknowledge: {request: list(kerr.ShareSessionNotFound, kerr.InvalidShareSessionEpoch, kerr.GroupAuthorizationFailed)},
+
 	kmsg.InitProducerID: {request: transactionErrors(kerr.InvalidTransactionTimeout, kerr.ClusterAuthorizationFailed)},
 	kmsg.AddPartitionsToTxn: {request: transactionErrors(kerr.InvalidProducerIDMapping, kerr.InvalidTxnState, kerr.TopicAuthorizationFailed,
 		kerr.UnknownTopicOrPartition)},
@@ -139,6 +145,12 @@ func canReturn(q *request, e *kerr.Error) bool {
 		if req.MemberEpoch == 0 && (e == kerr.UnknownMemberID || e == kerr.FencedMemberEpoch) {
 			return false // the member is joining
 		}
+	case *kmsg.ShareGroupHeartbeatRequest:
+		return req.MemberEpoch > 0 || e != kerr.UnknownMemberID
+	case *kmsg.ShareFetchRequest:
+		return shareSessionCanReturn(req.ShareSessionEpoch, e)
+	case *kmsg.ShareAcknowledgeRequest:
+		return shareSessionCanReturn(req.ShareSessionEpoch, e)
 	case *kmsg.AddPartitionsToTxnRequest:
 		return version < 4 // later ones are for brokers
 	case *kmsg.FindCoordinatorRequest:

@@ -98,16 +98,19 @@ func (q *request) groups() []string {
 	if find, ok := q.body.(*kmsg.FindCoordinatorRequest); ok {
 		return coordinatorKeys(find, groupKey)
 	}
-	groups := []string{text(q.fields(), "Group")}
-	for _, g := range elements(q.fields(), "Groups") {
+	groups := []string{groupOf(q.fields())}
+	for _, g := range slices.Concat(elements(q.fields(), "Groups"), elements(q.fields(), "GroupIDs")) {
 		if g.Kind() == reflect.String {
 			groups = append(groups, g.String())
 		} else {
-			groups = append(groups, text(g, "Group"))
+			groups = append(groups, groupOf(g))
 		}
 	}
 	return groups
 }
+
+// groupOf returns the group that a struct names. The APIs of share groups call it GroupID.
+func groupOf(v reflect.Value) string { return text(v, "Group") + text(v, "GroupID") }
 
 // transactionalID returns "" unless the request comes from a transactional producer.
 func (q *request) transactionalID() string {
@@ -185,14 +188,14 @@ func matchFields(key kmsg.Key) []string {
 	has := func(t reflect.Type, names ...string) bool {
 		return t.Kind() == reflect.Struct && slices.ContainsFunc(names, func(name string) bool { _, ok := t.FieldByName(name); return ok })
 	}
-	// A ConsumerGroupHeartbeat lists its partitions only when they change.
-	if topics, ok := t.FieldByName("Topics"); ok && key != kmsg.ConsumerGroupHeartbeat {
+	// A ConsumerGroupHeartbeat and a ShareFetch list their partitions only when something changes.
+	if topics, ok := t.FieldByName("Topics"); ok && key != kmsg.ConsumerGroupHeartbeat && key != kmsg.ShareFetch {
 		fields = append(fields, fieldTopic)
 		if has(topics.Type.Elem(), "Partitions") {
 			fields = append(fields, fieldPartition)
 		}
 	}
-	if key == kmsg.FindCoordinator || has(t, "Group", "Groups") {
+	if key == kmsg.FindCoordinator || has(t, "Group", "Groups", "GroupID", "GroupIDs") {
 		fields = append(fields, fieldGroup)
 	}
 	if key == kmsg.FindCoordinator || has(t, "TransactionalID", "TransactionID") {

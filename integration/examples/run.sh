@@ -23,7 +23,7 @@ check() { # name command…
   for message in "records were skipped" "a record was duplicated" "an aborted record was read" "records were lost"; do
     grep -q "$message" "$log" || fail "$name: no wrong client failed with \"$message\"" "$log"
   done
-  echo "$name: 4 correct clients pass, 4 wrong clients fail ($((SECONDS - start)) s)"
+  echo "$name: the correct clients pass, the wrong clients fail ($((SECONDS - start)) s)"
 }
 
 # Copies the sources of one language to the cache and goes there, so that builds leave nothing in the source tree.
@@ -35,6 +35,7 @@ enter_copy() {
 example_go() {
   go test -C "$here/go" -tags "hashicorpmetrics integration" -c -o "$cache/go.test"
   check go "${dev[@]}" "$cache/go.test"
+  grep -q "jobs were done twice" "$cache/go.log" || fail "go: the wrong share consumer did not fail" "$cache/go.log"
 }
 
 example_python() {

@@ -28,7 +28,7 @@ const mirrorSettings = "\ntopics: { internal_partitions: 1 }\ngroups: { initial_
 var readOnlyAPIs = []kmsg.Key{
 	kmsg.ApiVersions, kmsg.Metadata, kmsg.DescribeCluster, kmsg.Fetch, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch, kmsg.DescribeConfigs,
 	kmsg.FindCoordinator, kmsg.ListGroups, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.OffsetFetch, kmsg.DescribeProducers,
-	kmsg.DescribeACLs, kmsg.DescribeClientQuotas, kmsg.DescribeUserSCRAMCredentials,
+	kmsg.DescribeACLs, kmsg.DescribeClientQuotas, kmsg.DescribeUserSCRAMCredentials, kmsg.ShareGroupDescribe, kmsg.DescribeShareGroupOffsets,
 }
 
 // startMirrorNodes starts a cluster whose groups and transactions are ready soon.

@@ -171,6 +171,26 @@ def transact(seeds: str, name: str) -> None:
     consumer.close()
 
 
+def share(seeds: str, name: str, left: int) -> None:
+    """The worker that share_groups.go describes."""
+    consumer = ck.ShareConsumer({"bootstrap.servers": seeds, "group.id": name, "share.acknowledgement.mode": "explicit"})
+    consumer.subscribe([name])
+    while left > 0:
+        for message in consumer.poll(1.0):
+            if message.error():
+                sys.exit(str(message.error()))
+            value, deliveries = message.value().decode(), message.delivery_count()
+            print("delivered:", value, deliveries)
+            if value.endswith("3") and deliveries == 1:
+                consumer.acknowledge(message, ck.AcknowledgeType.RELEASE)
+                continue
+            consumer.acknowledge(message, ck.AcknowledgeType.REJECT if value.endswith("7") else ck.AcknowledgeType.ACCEPT)
+            left -= 1
+        if failed := [error for error in consumer.commit_sync(PATIENCE).values() if error]:
+            sys.exit(f"an acknowledgement failed: {failed[0]}")
+    consumer.close()
+
+
 match sys.argv[1:]:
     case ["version"]:
         print(f"{ck.__version__}, librdkafka {ck.libversion()[0]}")
@@ -182,8 +202,10 @@ match sys.argv[1:]:
         member(seeds, topic, group, assignor, *instance)
     case ["transact", seeds, name]:
         transact(seeds, name)
+    case ["share", seeds, name, count]:
+        share(seeds, name, int(count))
     case _:
         sys.exit(
             "usage: version | produce SEEDS TOPIC CODEC | consume SEEDS TOPIC END... | "
-            "member SEEDS TOPIC GROUP ASSIGNOR [INSTANCE] | transact SEEDS NAME"
+            "member SEEDS TOPIC GROUP ASSIGNOR [INSTANCE] | transact SEEDS NAME | share SEEDS NAME COUNT"
         )

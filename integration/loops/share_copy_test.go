@@ -1,0 +1,87 @@
+//go:build integration
+
+package loops
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
+)
+
+// startQueue leaves the group workers with record 1 locked, and records 0 and 2 accepted.
+func startQueue(t *testing.T, e *e2e.Endpoint) queueWorker {
+	e.CreateUnreplicated("jobs", 1)
+	e.CreateUnreplicated("dlq.jobs", 1, deadLetterConfig)
+	e.CLIf("group set workers share.auto.offset.reset=earliest share.record.lock.duration.ms=60s " +
+		"errors.deadletterqueue.topic.name=dlq.jobs").RequireExit(0)
+	e.Send("jobs", 0, "0", "1", "2", "3")
+	w := newQueueWorker(t, e, "workers", "jobs", "worker", 3)
+	held := w.take("0", "1", "2")
+	w.acknowledge(kgo.AckAccept, held[0], held[2])
+	return w
+}
+
+func TestBackupCarriesShareGroups(t *testing.T) {
+	e2e.OptIn(t, "share-groups")
+	source, target, dir := e2e.Start(t, 1, harness.Options{}).Endpoint, e2e.Start(t, 1, harness.Options{}).Endpoint, t.TempDir()
+	startQueue(t, source)
+	source.CLIf("backup create %s", dir).RequireExit(0)
+	source.CLIf("backup verify %s", dir).RequireExit(0)
+
+	require.Contains(t, target.CLIf("backup restore %s --rename dlq.jobs=dlq.old", dir).RequireExit(0).Output(), "1 group")
+	require.Regexp(t, `errors.deadletterqueue.topic.name +dlq.old +group workers`, target.CLIf("group set workers").Stdout)
+	require.Equal(t, []string{"1", "2", "3"}, drainQueue(target, "workers", "jobs"), "what was accepted above the start offset returns")
+
+	// A group that exists keeps its configs and its progress.
+	out := target.CLIf("backup restore %s --topics jobs --rename jobs=again", dir).RequireExit(0).Output()
+	require.Contains(t, out, "group workers keeps its configs")
+	require.Empty(t, drainQueue(target, "workers", "jobs"))
+	require.Equal(t, []string{"1", "2", "3"}, drainQueue(target, "workers", "again"))
+}
+
+func TestMirrorCarriesShareGroups(t *testing.T) {
+	e2e.OptIn(t, "share-groups")
+	m := newMirrorTest(t)
+	worker := startQueue(t, m.source)
+	copier := m.start("")
+	m.awaitCaughtUp("jobs", "dlq.jobs")
+	e2e.AwaitEqual(t, "workers\n", func() string { return m.target.CLIf("group list -o name").Stdout })
+	require.EqualValues(t, 1, describeQueue(m.target, "workers").Partitions[0].Committed)
+	require.Equal(t, []string{"exit 0"}, m.unexplained(""))
+	m.refusesPromotion("group workers still has members on the source")
+
+	copier.stop()
+	m.source.CLIf("group set workers share.delivery.count.limit=3").RequireExit(0)
+	require.Equal(t, []string{"exit 20", "different group/workers"}, m.unexplained(""))
+	m.target.CLIf("group set workers share.delivery.count.limit=3").RequireExit(0)
+	require.Equal(t, []string{"exit 0"}, m.unexplained(""))
+	worker.Close()
+	require.Equal(t, "1\n", m.source.CLIf("consume jobs --share-group workers -n 1").RequireExit(0).Stdout)
+	require.Equal(t, []string{"exit 20", "different group/workers"}, m.unexplained(""))
+
+	m.source.CLIf("group set workers share.redelivery.backoff.ms=5").RequireExit(0)
+	m.promote("")
+	require.Equal(t, []string{"exit 0"}, m.unexplained(""))
+	require.Equal(t, []string{"3"}, drainQueue(m.target, "workers", "jobs"))
+}
+
+// A group would drop its dead letters without its configs, so a user who may not set them copies nothing of it.
+func TestRestoreSkipsShareGroupWhoseConfigsAreForbidden(t *testing.T) {
+	e2e.OptIn(t, "share-groups")
+	source, target, dir := e2e.Start(t, 1, harness.Options{}).Endpoint, e2e.Start(t, 1, e2e.WithSASL(t)), t.TempDir()
+	startQueue(t, source)
+	source.CLIf("backup create %s", dir).RequireExit(0)
+	password := e2e.SecretFile(t, "a password")
+	target.CLIf("user add ann --new-password-file %s", password).RequireExit(0)
+	target.CLIf("acl add --user ann --operation all --topic * --cluster").RequireExit(0)
+	target.CLIf("acl add --user ann --operation read --group workers").RequireExit(0)
+	ann := e2e.At(t, target.BootstrapOf("login")...)
+	out := ann.CLIf("backup restore %s --user ann --password-file %s", dir, password).Output()
+	require.Contains(t, out, "share group workers")
+	require.Equal(t, []string{"dlq.jobs", "jobs"}, target.TopicNames())
+	require.Empty(t, target.CLIf("group list -o name").RequireExit(0).Stdout)
+}
