@@ -27,7 +27,8 @@ func TestShareGroupFiguresMatchWhatWorkersHold(t *testing.T) {
 	e2e.OptIn(t, "share-groups")
 	c := e2e.Start(t, 3, harness.Options{})
 	c.CreateTopic("jobs", 1)
-	c.CLIf("group set workers share.auto.offset.reset=earliest share.record.lock.duration.ms=60s share.redelivery.backoff.ms=60s").RequireExit(0)
+	c.CLIf("group set workers share.auto.offset.reset=earliest share.record.lock.duration.ms=60s " +
+		"share.redelivery.backoff.ms=60s").RequireExit(0)
 	c.AwaitMetadata()
 	c.Send("jobs", 0, "0", "1", "2", "3", "4", "5", "6", "7", "8", "9")
 	ann := newQueueWorker(t, c.Endpoint, "workers", "jobs", "ann", 4)
@@ -62,7 +63,8 @@ func TestShareGroupFiguresMatchWhatWorkersHold(t *testing.T) {
 	why := e2e.AwaitValue(t, e2e.LongWait, "the workers are reported", func() client.Why { return whyQueue(c.Endpoint, "workers") },
 		func(why client.Why) bool { return why.Verdict != client.GroupMoves })
 	require.Equal(t, client.GroupUnclear, why.Verdict)
-	require.Regexp(t, `8 unfinished records, and none was finished for .*: 4 records are locked, and ann .* offset 1, in delivery 1`, why.Answer)
+	require.Regexp(t, `8 unfinished records, and none was finished for .*: 4 records are locked, and ann .* offset 1, in delivery 1`,
+		why.Answer)
 	require.Contains(t, c.CLIf("group reset workers --to beginning --yes").RequireExit(7).Stderr, "has 2 members")
 
 	ann.Close()

@@ -2,6 +2,8 @@ package client
 
 import (
 	"context"
+	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -16,7 +18,7 @@ type GroupSetting struct {
 }
 
 // SetOnGroup applies set, restores the defaults of reset, and returns the group's effective configs, omitting unsupported ones that are
-// not set. The group need not exist.
+// not set, and the defaults of share groups unless one of their configs is set. The group need not exist.
 func (c *Client) SetOnGroup(ctx context.Context, group string, set []Setting, reset []string) ([]GroupSetting, error) {
 	var node kmsg.Requestor = c.Client
 	if len(set)+len(reset) > 0 {
@@ -54,5 +56,13 @@ func (c *Client) SetOnGroup(ctx context.Context, group string, set []Setting, re
 			}
 		}
 	}
+	if !slices.ContainsFunc(out, func(s GroupSetting) bool { return s.Own && s.OfShareGroups() }) {
+		out = slices.DeleteFunc(out, GroupSetting.OfShareGroups)
+	}
 	return out, nil
+}
+
+// OfShareGroups reports whether the config applies to share groups.
+func (s GroupSetting) OfShareGroups() bool {
+	return strings.HasPrefix(s.Name, "share.") || strings.HasPrefix(s.Name, "errors.deadletterqueue.")
 }

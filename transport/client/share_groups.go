@@ -184,7 +184,7 @@ func (c *Client) ResetShareGroup(ctx context.Context, group string, offsets map[
 
 // ErrNoShareGroups reports a cluster that does not offer share groups. It is kerr.UnsupportedVersion for errors.Is.
 var ErrNoShareGroups = Refused("", kerr.UnsupportedVersion.Code,
-	new("the cluster does not offer share groups: upgrade all nodes, and then raise the metadata level with cordwood upgrade"))
+	new("the cluster does not offer share groups: upgrade all nodes, and then raise the metadata level with cordwood cluster upgrade"))
 
 func resetError(group string, resp *kmsg.AlterShareGroupOffsetsResponse) error {
 	if err := Refused("group "+group, resp.ErrorCode, resp.ErrorMessage); err != nil {

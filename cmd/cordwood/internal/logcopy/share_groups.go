@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"strings"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -135,7 +134,7 @@ func (c *Conn) ShareConfigs(ctx context.Context, group string) (ShareConfigs, er
 		settings, err := c.SetOnGroup(ctx, group, nil, nil)
 		configs = ShareConfigs{}
 		for _, s := range settings {
-			if s.Own && (strings.HasPrefix(s.Name, "share.") || strings.HasPrefix(s.Name, "errors.deadletterqueue.")) {
+			if s.Own && s.OfShareGroups() {
 				configs[s.Name] = s.Value
 			}
 		}
