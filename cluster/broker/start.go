@@ -74,7 +74,7 @@ func (b *Broker) open(ctx context.Context) error {
 	if err := b.openAudit(); err != nil {
 		return err
 	}
-	b.registry.MustRegister(newHealthMetrics(b), newWriteMetrics(b), mirrorMetrics{b}, clusterInfo{b})
+	b.registry.MustRegister(newHealthMetrics(b), newWriteMetrics(b), mirrorMetrics{b}, shareMetrics{b}, clusterInfo{b})
 	b.registry.MustRegister(newClockMetrics(b.clock))
 	b.registry.MustRegister(limitMetrics{b})
 	b.meter = b.newMeter()
@@ -123,7 +123,8 @@ func (b *Broker) newHandlers() *api.Handlers {
 			InternalPartitions: int(b.cfg.Topics.InternalPartitions),
 			Logins:             b.authPolicies(), Access: b.accessPolicy(), Settings: b.staticSettings, Debug: b.debug,
 			GroupDefaults: groupDefaults(b.cfg), Dead: b.dead, DelayFetches: b.setDelay(), Facts: b.facts, Drain: b.setDrained,
-			LocalTime: b.localWall, TopicPending: b.declared.pending,
+			ShareDeliveries: b.shareDeliveries,
+			LocalTime:       b.localWall, TopicPending: b.declared.pending,
 			Samples: b.meter.Answer, InitialTopicConfigs: initialTopicConfigs(b.cfg.Topics), MaxPartitions: b.cfg.Limits.PartitionsMax,
 		},
 		Metadata: &metadataView{b.controller, b.up}, Replicas: b.replicas, Controller: b.up.controller,
