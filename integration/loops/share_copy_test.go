@@ -61,7 +61,7 @@ func TestMirrorCarriesShareGroups(t *testing.T) {
 	require.Equal(t, []string{"exit 0"}, m.unexplained(""))
 	worker.Close()
 	require.Equal(t, "1\n", m.source.CLIf("consume jobs --share-group workers -n 1").RequireExit(0).Stdout)
-	require.Equal(t, []string{"exit 20", "different group/workers"}, m.unexplained(""))
+	require.Contains(t, m.exits(0, "verify", "--all -o json"), "jobs/0: offset 3 in the source and 1 here")
 
 	m.source.CLIf("group set workers share.redelivery.backoff.ms=5").RequireExit(0)
 	m.promote("")

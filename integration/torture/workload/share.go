@@ -28,7 +28,7 @@ const (
 	ackTimeout      = 10 * time.Second
 
 	// Values divisible by these are poison: always rejected, or released until their deliveries are used up.
-	rejectEvery, exhaustEvery = 89, 97
+	rejectEvery, exhaustEvery = 23, 29
 	// One in so many records is released, and one in so many polls outlasts its locks.
 	releaseOneIn, hangOneIn = 20, 400
 )
