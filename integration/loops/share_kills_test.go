@@ -34,6 +34,7 @@ func isPoisonJob(n int) bool   { return isRejectedJob(n) || n%1000 == 503 }
 
 // TestQueueWorkerProcess is a consumer of TestQueueSurvivesKills. It prints each job that it is about to accept.
 func TestQueueWorkerProcess(t *testing.T) {
+	e2e.OptIn(t, "share-groups")
 	seeds := os.Getenv(queueSeeds)
 	if seeds == "" {
 		t.Skip("TestQueueSurvivesKills starts it")
@@ -69,7 +70,7 @@ type jobTally struct {
 }
 
 func (tally *jobTally) startWorker(t *testing.T, seeds []string) *exec.Cmd {
-	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestQueueWorkerProcess$")
+	cmd := exec.CommandContext(t.Context(), os.Args[0], "-test.run=^TestQueueWorkerProcess$", "-target=share-groups")
 	cmd.Env, cmd.Stderr = append(os.Environ(), queueSeeds+"="+strings.Join(seeds, ",")), os.Stderr
 	out, err := cmd.StdoutPipe()
 	require.NoError(t, err)
