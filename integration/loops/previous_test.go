@@ -6,7 +6,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"io"
+	"maps"
 	"slices"
 	"strings"
 	"testing"
@@ -142,29 +142,57 @@ func joinAsAlice(t *testing.T, c *e2e.Cluster) *committingMember {
 	return &committingMember{client: cl, committed: map[int32]int64{}}
 }
 
-// fetchOffsets retries on connections that a restart closed. franz-go does not retry the FindCoordinator that precedes OffsetFetch.
-func (m *committingMember) fetchOffsets(ctx context.Context, t *testing.T, group string) (offsets kadm.OffsetResponses, err error) {
-	e2e.Await(t, 30*time.Second, "a response to OffsetFetch", func() error {
+// unanswered reports whether a request failed without a Kafka error code. After a restart, franz-go passes several such errors on:
+// it does not retry a FindCoordinator on a dead connection, and a poll reports a failed attempt to reach the coordinator.
+func unanswered(err error) bool {
+	_, answered := errors.AsType[*kerr.Error](err)
+	return err != nil && !answered
+}
+
+// fetchOffsets returns the first response to OffsetFetch.
+func (m *committingMember) fetchOffsets(ctx context.Context, t *testing.T, group string) (stored map[int32]int64, err error) {
+	var offsets kadm.OffsetResponses
+	e2e.Await(t, time.Minute, "a response to OffsetFetch", func() error {
 		offsets, err = kadm.NewClient(m.client).FetchOffsets(ctx, group)
-		return e2e.Check(!errors.Is(err, io.EOF), err)
+		return e2e.Check(!unanswered(err) && !kerr.IsRetriable(err), err)
 	})
-	return offsets, err
+	stored = map[int32]int64{}
+	offsets.Each(func(o kadm.OffsetResponse) { stored[o.Partition] = o.At })
+	return stored, err
+}
+
+// poll returns the next records. Any Kafka error fails the test.
+func (m *committingMember) poll(ctx context.Context, t *testing.T) (records []*kgo.Record) {
+	for len(records) == 0 {
+		fetches := m.client.PollFetches(ctx)
+		require.NoError(t, ctx.Err())
+		fetches.EachError(func(_ string, _ int32, err error) { require.True(t, unanswered(err), err) })
+		records = fetches.Records()
+	}
+	return records
 }
 
 // consumeAndCommit checks that earlier commits and the ACLs still hold, and commits further.
 func (m *committingMember) consumeAndCommit(ctx context.Context, t *testing.T) {
-	records := m.client.PollFetches(ctx)
-	require.NoError(t, records.Err())
-	offsets, err := m.fetchOffsets(ctx, t, "billing")
+	records := m.poll(ctx, t)
+	stored, err := m.fetchOffsets(ctx, t, "billing")
 	require.NoError(t, err)
-	stored := map[int32]int64{}
-	offsets.Each(func(o kadm.OffsetResponse) { stored[o.Partition] = o.At })
 	require.Equal(t, m.committed, stored)
 	_, err = m.fetchOffsets(ctx, t, "other")
 	require.ErrorIs(t, err, kerr.GroupAuthorizationFailed)
 
-	require.NoError(t, m.client.CommitRecords(ctx, records.Records()...))
-	records.EachRecord(func(r *kgo.Record) { m.committed[r.Partition] = r.Offset + 1 })
+	for _, r := range records {
+		m.committed[r.Partition] = r.Offset + 1
+	}
+	// A member that could not reach its coordinator rejoins, and its commits fail until it has.
+	e2e.Await(t, time.Minute, "the commit", func() error {
+		if err := m.client.CommitRecords(ctx, records...); err != nil {
+			return err
+		}
+		stored, err := m.fetchOffsets(ctx, t, "billing")
+		require.NoError(t, err)
+		return e2e.Check(maps.Equal(m.committed, stored), stored)
+	})
 }
 
 // groupsLevelErrors requests a group coordinator and a compacted topic from one node, and returns the two error messages.
