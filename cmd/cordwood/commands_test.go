@@ -284,6 +284,7 @@ func TestExitCodes(t *testing.T) {
 		{"group reset billing --to beginning --yes", exitRefused, "group billing has a member: stop it first", nil},
 		{"group reset idle --to beginning", exitUsage, "(3 records to be read again, 0 to be skipped, not counting 1 partition", nil},
 		{"group reset idle orders/0 --shift-by 100 --dry-run", exitDone, "", nil},
+		{"group reset idle orders/0 --shift-by 9223372036854775807", exitUsage, "(0 records to be read again", nil},
 		{"group reset idle orders/7 --to end --yes", exitNotFound, "has no partition 7", nil},
 		{"group reset idle", exitUsage, "either --to or --shift-by", nil},
 		{"group reset idle --to 3 --shift-by 3", exitUsage, "either --to or --shift-by", nil},

@@ -69,6 +69,10 @@ func TestConsoleChangesGroupsAndTopics(t *testing.T) {
 	}
 	require.Equal(t, e2e.Offsets{"orders/0": 4}, c.GroupOffsets("billing"), "a preview changes nothing")
 
+	beyond, _ := preview("to=end")
+	beyond.Partitions[0].To++
+	require.Equal(t, http.StatusBadRequest, user.request(t, at, "POST", reset, beyond, nil))
+
 	outdated, _ := preview("to=end")
 	c.CommitOffset("billing", "orders", 5)
 	require.Equal(t, http.StatusConflict, user.request(t, at, "POST", reset, outdated, nil))

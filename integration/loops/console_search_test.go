@@ -149,6 +149,26 @@ func TestConsoleSearch(t *testing.T) {
 		require.Equal(t, []string{"committed"}, user.search(t, at, "payments", object{"committed": true}).values())
 	})
 
+	t.Run("the newest page skips transaction markers", func(t *testing.T) {
+		c.CreateUnreplicated("refunds", 1)
+		for _, value := range []string{"first", "second", "third"} {
+			c.BeginTransaction("refunds", value)(kgo.TryCommit)
+		}
+		var newest searchStep
+		user.must(t, at, "GET", "/v1/topics/refunds/records?limit=2", nil, &newest)
+		require.Equal(t, []string{"third", "second"}, newest.values())
+	})
+
+	t.Run("a batch that decompresses too far is named", func(t *testing.T) {
+		c.CreateUnreplicated("large", 1, "max.message.bytes=30000000")
+		producer := c.Client(kgo.ProducerBatchMaxBytes(30_000_000), kgo.ProducerBatchCompression(kgo.ZstdCompression()))
+		require.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "large", Value: make([]byte, 17<<20)}).FirstErr())
+		found := user.search(t, at, "large", object{})
+		require.False(t, found.Complete)
+		require.Len(t, found.Missing, 1)
+		require.Contains(t, found.Missing[0], "the batch decompresses to over 16 MiB")
+	})
+
 	t.Run("a quota throttles it", func(t *testing.T) {
 		c.CLI("quota", "set", "--user", "*", "--read-rate", "1KiB").RequireExit(0)
 		step := user.searchStep(t, at, "orders", object{"q": "absent"}, nil)

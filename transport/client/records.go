@@ -5,6 +5,7 @@ import (
 	"cmp"
 	"context"
 	"errors"
+	"fmt"
 	"maps"
 	"slices"
 	"sync"
@@ -50,7 +51,10 @@ type ReadResult struct {
 	ended     map[int32]bool // partitions that failed with a Gap
 }
 
-var errResultTooLarge = errors.New("too many bytes for one response: read a single partition, or start at an offset")
+var (
+	errResultTooLarge = errors.New("too many bytes for one response: read a single partition, or start at an offset")
+	errBatchExpands   = fmt.Errorf("the batch decompresses to over %d MiB: read it with cordwood consume", maxDecompressedBytes>>20)
+)
 
 // Records reads records. A partition whose leader does not respond is a Gap.
 func (c *Client) Records(ctx context.Context, q *ReadRequest) (*ReadResult, error) {
@@ -172,6 +176,9 @@ func (c *Client) take(q *ReadRequest, resp *kmsg.FetchResponseTopicPartition, fo
 			if errors.Is(err, record.ErrBatchTooLarge) && found.bytesLeft < maxDecompressedBytes {
 				found.bytesLeft = 0 // it may fit into a later ReadRequest
 				return
+			}
+			if errors.Is(err, record.ErrBatchTooLarge) {
+				err = errBatchExpands // the topic's max.message.bytes is not the cause
 			}
 			if err != nil {
 				c.gap(err, "records of %s from offset %d to %d cannot be read", name, h.BaseOffset, h.LastOffset())

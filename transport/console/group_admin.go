@@ -147,10 +147,35 @@ func serveReset(q *apiRequest) (any, error) {
 		}
 		offsets[p] = c.To
 	}
+	if err := q.checkLogEnds(plan.Partitions); err != nil {
+		return nil, err
+	}
 	if g.Type == client.GroupShare {
 		return Done{true}, q.client.ResetShareGroup(q, g.Name, offsets)
 	}
 	return Done{true}, q.client.CommitGroup(q, g.Name, offsets)
+}
+
+// checkLogEnds rejects an offset beyond its log: the group would show no lag, and its consumers would reset.
+func (q *apiRequest) checkLogEnds(changes []offsetChange) error {
+	partitions := map[string][]int32{}
+	for _, c := range changes {
+		partitions[c.Topic] = append(partitions[c.Topic], c.Partition)
+	}
+	ends := map[string]map[int32]int64{}
+	for topic, numbers := range partitions {
+		found, err := q.client.AllOffsets(q, topic, numbers, client.End)
+		if err != nil {
+			return err
+		}
+		ends[topic] = found
+	}
+	for _, c := range changes {
+		if end := ends[c.Topic][c.Partition]; c.To > end {
+			return badRequest(fmt.Sprintf("%s/%d: offset %d is beyond the log end offset %d", c.Topic, c.Partition, c.To, end))
+		}
+	}
+	return nil
 }
 
 func serveDeleteGroup(q *apiRequest) (any, error) {

@@ -21,6 +21,8 @@ const (
 	valueMax          = 1 << 20   // bytes, when a single record is requested
 	partitionMaxBytes = 256 << 10 // one batch may exceed it
 	partitionsMax     = 64        // those with the highest end offsets are read
+	lookBackOffsets   = 1024      // per partition and step, when the tail holds too few records
+	lookBackSteps     = 16
 )
 
 // Records are some records of a topic, the newest first.
@@ -65,6 +67,11 @@ func serveRecords(q *apiRequest) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	if newest {
+		if err := q.lookBack(r, first, found, &missing); err != nil {
+			return nil, err
+		}
+	}
 	out := &Records{Next: found.Next, Missing: missing.list()}
 	after, _ := parseOffsets(q.param("after")) // nil without the parameter; startOffsets has validated it
 	for p, at := range after {
@@ -92,6 +99,36 @@ func serveRecords(q *apiRequest) (any, error) {
 		q.opt.Read(q.caller, topic)
 	}
 	return out, nil
+}
+
+// lookBack fills a page of the newest records from earlier offsets, since compaction and transaction markers leave offsets without
+// records. It adds to found, and lowers tail.From to where it has read.
+func (q *apiRequest) lookBack(tail *client.ReadRequest, first map[int32]int64, found *client.ReadResult, missing *gaps) error {
+	for step := 0; step < lookBackSteps && len(found.Records) < tail.Most && len(missing.list()) == 0; step++ {
+		earlier := &client.ReadRequest{
+			Topic: tail.Topic, From: map[int32]int64{}, Until: map[int32]int64{}, Most: lookBackOffsets, Bytes: tail.Bytes,
+		}
+		for p, at := range tail.From {
+			if at > first[p] {
+				earlier.From[p] = max(first[p], at-lookBackOffsets)
+				earlier.Until[p] = at
+			}
+		}
+		if len(earlier.From) == 0 {
+			return nil
+		}
+		more, err := q.client.WithGaps(missing.add).Records(q, earlier)
+		if err != nil {
+			return err
+		}
+		for i := range more.Records {
+			if r := &more.Records[i]; r.Offset < earlier.Until[r.Partition] {
+				found.Records = append(found.Records, *r)
+			}
+		}
+		maps.Copy(tail.From, earlier.From)
+	}
+	return nil
 }
 
 // filterRecords renders the records that match the request's parameters.
