@@ -12,6 +12,7 @@ import (
 
 var (
 	imported = regexp.MustCompile(`import \{([^}]+)\} from '([^']+)'`)
+	deferred = regexp.MustCompile(`\(await import\('([^']+)'\)\)\.(\w+)`)
 	exported = regexp.MustCompile(`(?m)^export (?:async )?(?:const|let|function\*?|class) ([\w$]+)`)
 	named    = regexp.MustCompile(`(?:href|src)="([\w./-]+)"`)
 )
@@ -40,21 +41,27 @@ func TestPagesFindWhatTheyImport(t *testing.T) {
 			}
 			continue
 		}
-		for _, m := range imported.FindAllStringSubmatch(body, -1) {
-			from := path.Join(path.Dir(name), m[2])
+		use := func(relative, what string) {
+			from := path.Join(path.Dir(name), relative)
 			require.Contains(t, text, from, "%s imports it", name)
-			has := map[string]bool{}
+			var exports []string
 			for _, e := range exported.FindAllStringSubmatch(text[from], -1) {
-				has[e[1]] = true
+				exports = append(exports, e[1])
 			}
+			require.Contains(t, exports, what, "%s imports it from %s", name, from)
+			used[from+" "+what] = true
+		}
+		for _, m := range deferred.FindAllStringSubmatch(body, -1) {
+			use(m[1], m[2])
+		}
+		for _, m := range imported.FindAllStringSubmatch(body, -1) {
 			for _, what := range strings.Split(m[1], ",") {
 				if what = strings.TrimSpace(what); what == "" {
 					continue
 				}
-				require.True(t, has[what], "%s imports %s from %s, which does not export it", name, what, from)
+				use(m[2], what)
 				require.Greater(t, len(regexp.MustCompile(`(^|[^\w$.])`+regexp.QuoteMeta(what)+`([^\w$]|$)`).FindAllString(body, 3)), 1,
 					"%s imports %s and does not use it", name, what)
-				used[from+" "+what] = true
 			}
 		}
 	}

@@ -1,23 +1,31 @@
 import { open } from './source.js';
 import { shell } from './shell.js';
-import { overview } from './pages/overview.js';
-import { health } from './pages/health.js';
-import { topics } from './pages/topics.js';
-import { topic } from './pages/topic.js';
-import { groups } from './pages/groups.js';
-import { nodes, node } from './pages/nodes.js';
-import { replication } from './pages/replication.js';
-import { metadata } from './pages/metadata.js';
-import { compare } from './pages/compare.js';
-import { mirrors } from './pages/mirrors.js';
-import { audit } from './pages/audit.js';
-import { access } from './pages/access.js';
-import { configs } from './pages/configs.js';
-import { docs } from './pages/docs.js';
-import { lab } from './pages/lab.js';
+
+/**
+ * Only the current page is loaded: every further module delays the first paint.
+ * @type {Record<string, () => Promise<() => unknown>>}
+ */
+const loaders = {
+	overview: async () => (await import('./pages/overview.js')).overview,
+	health: async () => (await import('./pages/health.js')).health,
+	topics: async () => (await import('./pages/topics.js')).topics,
+	topic: async () => (await import('./pages/topic.js')).topic,
+	groups: async () => (await import('./pages/groups.js')).groups,
+	nodes: async () => (await import('./pages/nodes.js')).nodes,
+	node: async () => (await import('./pages/nodes.js')).node,
+	access: async () => (await import('./pages/access.js')).access,
+	configs: async () => (await import('./pages/configs.js')).configs,
+	replication: async () => (await import('./pages/replication.js')).replication,
+	metadata: async () => (await import('./pages/metadata.js')).metadata,
+	compare: async () => (await import('./pages/compare.js')).compare,
+	mirrors: async () => (await import('./pages/mirrors.js')).mirrors,
+	audit: async () => (await import('./pages/audit.js')).audit,
+	docs: async () => (await import('./pages/docs.js')).docs,
+	lab: async () => (await import('./pages/lab.js')).lab,
+};
 
 const { page } = document.body.dataset;
-const all = { overview, health, topics, topic, groups, nodes, node, access, configs, replication, metadata, compare, mirrors, audit, docs, lab };
+const render = await loaders[page]();
 open();
 shell(page);
-all[page]();
+render();
