@@ -180,7 +180,7 @@ console-test: build ## drive the console in a browser against three live nodes (
 	integration/console/run.sh $(ARGS)
 
 .PHONY: console-smoke
-console-smoke: build ## the short form of console-test: every page once, without timing assertions
+console-smoke: build ## the short form of console-test: every page once
 	integration/console/run.sh smoke
 
 .PHONY: console-checks
@@ -417,6 +417,10 @@ startup: build .cache/kfake ## time from start to the first record in a group: c
 assignors: ## assign the partitions of large consumer groups with Kafka's assignor and with ours (needs Java and Maven)
 	$(KAFKA) install
 	go run ./integration/peers -assignors
+
+.PHONY: bench-console
+bench-console: build ## measure the console's first paint, its scrolling and its cost to the nodes, on an idle machine (needs Node and Chromium)
+	integration/console/run.sh bench
 
 .PHONY: bench-balance
 bench-balance: build ## measure the planner with 10,000 partitions, and a client's p99 during a balance, on an idle machine

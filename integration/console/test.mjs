@@ -1,6 +1,8 @@
-// Browser tests of the console against live nodes. Arguments select parts by name; "smoke" selects the short set for CI.
+// Browser tests of the console against live nodes. Arguments select parts by name; "smoke" selects the short set for CI, and
+// "bench" the benchmarks.
 import assert from 'node:assert/strict';
-import { plain, start, until } from './cluster.mjs';
+import { start, until } from './cluster.mjs';
+import { benchmarks, createMany, manyViews } from './bench.mjs';
 import { faults, inspect, launch, open } from './browser.mjs';
 import { dailyTests } from './daily.mjs';
 import { fileOf, smokeTests, views } from './smoke.mjs';
@@ -42,18 +44,6 @@ const parts = {
 				await inspect(page, `${fileOf(view)}-${width}`);
 				await page.close();
 			}
-	},
-
-	async paint() {
-		const times = [];
-		for (let i = 0; i < 5; i++) {
-			const page = await open(browser, `${lab}/index.html`, { settle: 0 });
-			times.push(await page.evaluate(() => performance.getEntriesByName('first-contentful-paint')[0]?.startTime));
-			await page.close();
-		}
-		times.sort((a, b) => a - b);
-		console.log(`first paint after ${times.map(Math.round).join(', ')} ms`);
-		assert.ok(times[2] < 300, 'the median is 300 ms or more');
 	},
 
 	/** What a click shows is what `topic safety --if-down` says. */
@@ -159,56 +149,6 @@ const parts = {
 		await page.close();
 	},
 
-	/** What ten browsers with the overview open cost a cluster with 1,000 partitions. */
-	async cost() {
-		const nodes = await plain();
-		try {
-			const names = Array.from({ length: 10 }, (_, i) => `cost.${i}`);
-			await nodes.command('topic', 'create', ...names, '-p', '100', '-r', '3', '--timeout', '120s');
-			const writer = nodes.command('produce', 'cost.0', '--count', '8000', '--rate', '50/s', '--size', '200', '-q');
-			writer.catch(() => {}); // heard below; until then nobody listens
-			const measured = async () => {
-				await sleep(1);
-				const before = nodes.use();
-				await sleep(9);
-				const after = nodes.use();
-				return { cores: (after.seconds - before.seconds) / 9, memory: after.memory };
-			};
-			const watched = async () => {
-				const end = new AbortController();
-				const looking = Array.from({ length: 10 }, async (_, i) => {
-					const at = nodes.consoles[i % 3];
-					const events = (await fetch(`${at}/v1/live`, { signal: end.signal })).body;
-					let n = 0;
-					for await (const _event of events) if (n++ % 5 === 0) await fetch(`${at}/v1/groups`, { signal: end.signal }).then((r) => r.text());
-				}).map((x) => x.catch((e) => assert.equal(e.name, 'AbortError')));
-				const use = await measured();
-				end.abort();
-				await Promise.all(looking);
-				return use;
-			};
-			// The nodes' other work varies, so each time with consoles stands between two without.
-			const costs = [];
-			let before = await measured();
-			for (let i = 0; i < 7; i++) {
-				const open = await watched();
-				const after = await measured();
-				costs.push({ cores: open.cores - (before.cores + after.cores) / 2, memory: open.memory - (before.memory + after.memory) / 2 });
-				before = after;
-			}
-			await writer; // it wrote all the time
-			const median = (of) => costs.map(of).sort((a, b) => a - b)[3];
-			const cores = median((x) => x.cores);
-			const memory = median((x) => x.memory);
-			const each = costs.map((x) => (x.cores * 100).toFixed(1)).join(', ');
-			console.log(`ten open consoles cost ${(cores * 100).toFixed(1)} % of a core (${each}) and ${memory.toFixed(0)} MiB on three nodes with 1,000 partitions`);
-			assert.ok(cores < 0.03, 'that is 3 % of a core or more');
-			assert.ok(memory < 20, 'that is 20 MiB or more');
-		} finally {
-			await nodes.stop();
-		}
-	},
-
 	/** The screenshots in the docs: a cluster that has just lost a node. `make screenshots` copies them to docs/img. */
 	async picture() {
 		const { leader } = (await get('topics/payments.refunds')).partitions[0]; // it has one copy
@@ -225,43 +165,31 @@ const parts = {
 		await order('runs');
 	},
 
-	/** With 5,000 partitions the pages still scroll. */
+	/** With 5,000 partitions the pages still render without faults. */
 	async many() {
-		const names = Array.from({ length: 50 }, (_, i) => `many.${i}`);
-		await command('topic', 'create', ...names, '-p', '100', '-r', '1', '--timeout', '120s');
-		for (const view of ['index.html', 'topics.html', 'replication.html?show=each']) {
-			const worst = [];
-			for (let i = 0; i < 5; i++) {
-				const page = await open(browser, `${lab}/${view}`);
-				worst.push(
-					await page.evaluate(async () => {
-						let most = 0;
-						new PerformanceObserver((l) => l.getEntries().forEach((e) => (most = Math.max(most, e.duration)))).observe({ type: 'longtask' });
-						for (let y = 0; y < 60; y++) {
-							scrollBy(0, 400);
-							await new Promise(requestAnimationFrame);
-						}
-						await new Promise((done) => setTimeout(done, 100));
-						return most;
-					}),
-				);
-				if (!i) await inspect(page, `many-${fileOf(view)}`);
-				await page.close();
-			}
-			worst.sort((a, b) => a - b);
-			console.log(`${view} with 5,000 partitions: script tasks up to ${worst.map(Math.round).join(', ')} ms while it scrolls (0: under 50)`);
-			assert.ok(worst[2] <= 50, 'the median is over 50 ms');
+		await createMany(command);
+		for (const view of manyViews) {
+			const page = await open(browser, `${lab}/${view}`);
+			await inspect(page, `many-${fileOf(view)}`);
+			await page.close();
 		}
 	},
 };
+const measurements = benchmarks(browser, cluster);
 
 let failed = false;
 try {
 	await fill();
-	const chosen = process.argv.slice(2).flatMap((name) => (name === 'smoke' ? Object.keys(smoke) : name));
-	for (const name of chosen) assert.ok(name in parts, `unknown part ${name}`);
-	for (const [name, part] of Object.entries(parts)) {
-		if (chosen.length && !chosen.includes(name)) continue;
+	const sets = new Map([
+		['smoke', Object.keys(smoke)],
+		['bench', Object.keys(measurements)],
+	]);
+	const named = process.argv.slice(2).flatMap((name) => sets.get(name) ?? name);
+	const chosen = named.length ? named : Object.keys(parts);
+	const all = { ...parts, ...measurements };
+	for (const name of chosen) assert.ok(name in all, `unknown part ${name}`);
+	for (const [name, part] of Object.entries(all)) {
+		if (!chosen.includes(name)) continue;
 		const began = Date.now();
 		try {
 			await part();
