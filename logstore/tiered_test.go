@@ -35,6 +35,8 @@ func TestLog_KeepsProducersOfUploadedSegments(t *testing.T) {
 	for id := range int64(4) {
 		appendFrom(t, l, id)
 	}
+	_, err := l.Flush()
+	require.NoError(t, err)
 	l.SetHighWatermark(4)
 	l.SetRemoteEnd(2)
 	require.NoError(t, l.applyRetention(d.now))

@@ -122,6 +122,7 @@ func TestRejectsConfigsThatContradictTiering(t *testing.T) {
 func TestLocalRetentionMustNotExceedRetention(t *testing.T) {
 	defaults, err := NewDefaults(nil)
 	require.NoError(t, err)
+	localOf := map[string]string{SettingRetentionMS: SettingLocalRetentionMS, SettingRetentionBytes: SettingLocalRetentionBytes}
 	for _, c := range []struct {
 		tiered, total, local string
 		ok                   bool
@@ -129,7 +130,7 @@ func TestLocalRetentionMustNotExceedRetention(t *testing.T) {
 		{"true", "10", "10", true}, {"true", "10", "-2", true}, {"true", "-1", "-1", true}, {"true", "-1", "11", true},
 		{"true", "10", "11", false}, {"true", "10", "-1", false}, {"false", "10", "11", true},
 	} {
-		for total, local := range map[string]string{SettingRetentionMS: SettingLocalRetentionMS, SettingRetentionBytes: SettingLocalRetentionBytes} {
+		for total, local := range localOf {
 			config := defaults.Effective(&Topic{Configs: map[string]string{SettingRemoteStorage: c.tiered, total: c.total, local: c.local}})
 			require.Equal(t, c.ok, config.CheckLocalRetention() == nil, "%s: %+v", local, c)
 		}
@@ -225,7 +226,8 @@ func TestUnsafeElectionLosesNothingBelowRemoteEnd(t *testing.T) {
 		"divergent": {ReplicaReport{Broker: leader, LastEpoch: 2, End: 14}, 10},
 		"longer":    {ReplicaReport{Broker: leader, LastEpoch: 3, End: 12}, 12},
 	} {
-		e := Event{Unsafe: &UnsafeElection{Leader: leader, Reports: []ReplicaReport{c.report, {HW: 13}}}, Remote: &RemoteLog{End: 10, EndEpoch: 3}}
+		election := &UnsafeElection{Leader: leader, Reports: []ReplicaReport{c.report, {HW: 13}}}
+		e := Event{Unsafe: election, Remote: &RemoteLog{End: 10, EndEpoch: 3}}
 		first, committed := e.Lost()
 		require.Equal(t, []int64{c.want, 13}, []int64{first, committed}, name)
 	}

@@ -9,8 +9,8 @@ import (
 
 // The invariants of tiered storage:
 //
-//   - R1: every committed record from the log start offset on is in a committed object or in the leader's log. The log start offset rises only
-//     on request, and no replica deletes above both it and the remote end, also while tiering is disabled.
+//   - R1: every committed record from the log start offset on is in a committed object or in the leader's log. The log start offset rises
+//     only on request, and no replica deletes above both it and the remote end, also while tiering is disabled.
 //   - R2: the remote log is contiguous, holds what is committed, and is never truncated, not even by an unsafe election.
 //   - R3: no object with a record at or above the log start offset is deleted.
 //   - R4: a leader knows the producers of the records that only the store has, so it recognizes their retries.

@@ -106,7 +106,7 @@ var fields = []privateField{
 		"JSON: earlier incarnations, clean flag, raft address, directory id, metadata levels"},
 	{TagHeartbeat, "BrokerHeartbeat", "request", "",
 		"JSON: reports of replicas, damaged replicas, certifications, finished changes with their evidence, " +
-			"leadership transfers whose target is ready, a full disk, drain status"},
+			"leadership transfers whose target is ready, a full disk, drain status, changes of remote logs, the identity of the tier's store"},
 	{TagHeartbeatResponse, "BrokerHeartbeat", "response", "",
 		"JSON: raft index of the controller, partitions whose replicas must report, requested leadership transfers"},
 	{TagEnvelopeResponse, "Envelope", "response", "", "raft index that the response reflects, uint64"},
