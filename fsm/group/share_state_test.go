@@ -68,7 +68,8 @@ func TestShareStateSurvivesAFailover(t *testing.T) {
 	require.Greater(t, second.Token, first.Token)
 	require.Equal(t, ShareReadResult{id, nil, second.Token, first.StateEpoch, 3, sampleSnapshot}, second)
 	status, _ := w.shard.Standing("g")
-	require.Equal(t, []Position{{Topic: "t", ID: id.Topic, Offset: 10, Finished: 10, Moved: w.now.Wall, Unsubscribed: true}}, status.Positions)
+	want := Position{Topic: "t", ID: id.Topic, Offset: 10, Finished: 10, Moved: w.now.Wall, Unsubscribed: true}
+	require.Equal(t, []Position{want}, status.Positions)
 }
 
 func TestLateShareWritesChangeNothing(t *testing.T) {

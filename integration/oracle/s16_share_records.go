@@ -258,7 +258,9 @@ func shareLocks(r *run) {
 	k.fetch("renews with a fetch without saying so", andAcks(ackOf(2, 2, renew)))
 	for time.Since(began) < 16*time.Second { // renewing often keeps these locks on a slow machine too
 		time.Sleep(time.Second)
-		r.unrecorded(func() { k.send("", renewing(shareAcknowledge(g, memberA, k.epoch, t, 0, ackOf(0, 2, renew), ackOf(4, 4, renew)))) })
+		r.unrecorded(func() {
+			k.send("", renewing(shareAcknowledge(g, memberA, k.epoch, t, 0, ackOf(0, 2, renew), ackOf(4, 4, renew))))
+		})
 	}
 	k.acknowledge("accepts one whose lock has run out", ackOf(5, 5, accept))
 	k.acknowledge("accepts one that was renewed", ackOf(0, 0, accept))

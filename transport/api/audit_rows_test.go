@@ -29,6 +29,8 @@ var unaudited = map[kmsg.Key]string{
 	kmsg.LeaveGroup:                   "members come and go",
 	kmsg.ConsumerGroupHeartbeat:       "members come and go",
 	kmsg.ShareGroupHeartbeat:          "members come and go",
+	kmsg.ShareFetch:                   "data",
+	kmsg.ShareAcknowledge:             "data",
 	kmsg.ShareGroupDescribe:           "reads",
 	kmsg.DescribeShareGroupOffsets:    "reads",
 	kmsg.ReadShareGroupState:          "between nodes",

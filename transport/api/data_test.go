@@ -403,7 +403,8 @@ func TestRejectsClientsOfAnotherClusterOrNode(t *testing.T) {
 func TestReportsKafkaVersionToConsoles(t *testing.T) {
 	w := apitest.New(t, 1)
 	for version, supported := range map[int16][]string{
-		3: {"metadata.version"}, 4: {"metadata.version", "eligible.leader.replicas.version", "group.version", "share.version", "transaction.version"},
+		3: {"metadata.version"},
+		4: {"metadata.version", "eligible.leader.replicas.version", "group.version", "share.version", "transaction.version"},
 	} {
 		req := kmsg.NewPtrApiVersionsRequest()
 		req.ClientSoftwareName, req.ClientSoftwareVersion = "console", "1"
