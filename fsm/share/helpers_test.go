@@ -1,7 +1,9 @@
 package share
 
 import (
+	"cmp"
 	"fmt"
+	"math"
 	"strings"
 	"testing"
 	"time"
@@ -24,11 +26,14 @@ func defaultSettings() metadata.ShareSettings {
 // fakeLog is a log of which only offsets and epochs are known.
 type fakeLog struct {
 	start, initial int64
+	highWatermark  int64                // 0: everything is committed
 	epochs         []partition.EpochEnd // ascending
 }
 
 func (l fakeLog) StartOffset() (int64, error)                         { return l.start, nil }
 func (l fakeLog) InitialOffset(metadata.ShareSettings) (int64, error) { return l.initial, nil }
+
+func (l fakeLog) HighWatermark() (int64, error) { return cmp.Or(l.highWatermark, math.MaxInt64), nil }
 
 func (l fakeLog) EpochEnd(epoch int32) (partition.EpochEnd, error) {
 	found := partition.EpochEnd{Epoch: epoch, End: l.start}

@@ -204,6 +204,7 @@ func TestRewindAfterDataLoss(t *testing.T) {
 		{"an earlier epoch is shorter", written, fakeLog{epochs: ends{{Epoch: 2, End: 70}}}, 70},
 		{"an earlier epoch is longer", written, fakeLog{epochs: ends{{Epoch: 2, End: 120}}}, 90},
 		{"an epoch that the writer never saw", written, fakeLog{epochs: ends{{Epoch: 1, End: 60}, {Epoch: 3, End: 120}}}, 50},
+		{"common records are no longer committed", written, fakeLog{highWatermark: 40, epochs: ends{{Epoch: 4, End: 200}}}, 40},
 		{"no common epoch", written[:2], fakeLog{start: 5, epochs: ends{{Epoch: 0, End: 30}}}, 5},
 		{"a reset in epoch 0", nil, fakeLog{epochs: ends{{Epoch: 0, End: 30}}}, 30},
 	}

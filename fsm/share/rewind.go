@@ -15,6 +15,9 @@ import (
 //
 // The writer's own epoch alone is not enough. A new leader that never saw it may have kept an uncommitted tail of an earlier epoch, which
 // the writer had overwritten (KIP-279). Its log then differs below the offset where it says that the writer's epoch would begin.
+//
+// The prefix also ends at the high watermark. Records above it may survive only in this replica, and a later clean election, which
+// causes no rewind, may replace them.
 
 // recentEpochs returns the latest epochs of the leader's log, newest first. The current one has no end yet.
 func recentEpochs(log Log, current int32, logStart int64) ([]group.ShareEpochEnd, error) {

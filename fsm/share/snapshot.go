@@ -18,6 +18,8 @@ const storedExhausted int8 = 5
 type Log interface {
 	// StartOffset returns the log start offset.
 	StartOffset() (int64, error)
+	// HighWatermark returns the end of the committed records.
+	HighWatermark() (int64, error)
 	// InitialOffset resolves share.auto.offset.reset.
 	InitialOffset(metadata.ShareSettings) (int64, error)
 	// EpochEnd answers as OffsetForLeaderEpoch does.
@@ -50,7 +52,11 @@ func Load(stored group.ShareReadResult, leader *metadata.Partition, log Log, set
 		if err != nil {
 			return nil, err
 		}
-		p.rewind(max(common, logStart))
+		committed, err := log.HighWatermark()
+		if err != nil {
+			return nil, err
+		}
+		p.rewind(max(min(common, committed), logStart))
 	}
 	p.normalize()
 	p.loadSequence = p.sequence

@@ -22,6 +22,8 @@ type shareReplica struct {
 
 func (r *shareReplica) StartOffset() (int64, error) { return r.logStart, nil }
 
+func (r *shareReplica) HighWatermark() (int64, error) { return r.highWatermark, nil }
+
 func (r *shareReplica) InitialOffset(s metadata.ShareSettings) (int64, error) {
 	if s.Reset == metadata.ShareResetEarliest {
 		return r.logStart, nil
@@ -71,6 +73,7 @@ func (w *shareWorld) replicate() {
 func (w *shareWorld) deleteRecords() {
 	if leader := w.leader(); leader.current() {
 		leader.logStart = min(leader.highWatermark, leader.logStart+w.rng.Int64N(20))
+		w.excuse(leader, leader.logStart) // also if an unsafe election brings them back
 		w.note("log start %d", leader.logStart)
 	}
 }

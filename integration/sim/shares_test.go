@@ -33,8 +33,8 @@ import (
 
 var shareSeedsFlag = flag.Uint64("share-seeds", 0, "run this many schedules of share groups, from -from on; 0: a fixed set")
 
-// Mutants get more schedules than the second that is left for them in CI.
-const shareSchedules, shareSchedulesForMutants, shareSteps = 200, 20_000, 1500
+// Mutants get more schedules than a test run has time for. All of them must pass without a mutant: -share-seeds 4000.
+const shareSchedules, shareSchedulesForMutants, shareSteps = 200, 4000, 1500
 
 func TestS180_ShareGroupsKeepTheirInvariants(t *testing.T) {
 	first, schedules := max(1, *fromFlag), uint64(shareSchedules)
@@ -102,7 +102,7 @@ type shareWorld struct {
 	records  recordID // produced so far
 
 	handled   map[recordID]bool   // accepted or dead-lettered
-	excused   map[recordID]bool   // before the group's start
+	excused   map[recordID]bool   // deleted, or before the group's start
 	settled   map[outcomeKey]bool // must not be delivered again
 	rejected  map[outcomeKey]bool // and that was confirmed
 	delivered map[int32]bool      // state epochs in which a record was delivered

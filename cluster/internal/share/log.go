@@ -33,6 +33,11 @@ func (l replicaLog) StartOffset() (int64, error) {
 	return l.listOffset(partition.EarliestTimestamp, metadata.ShareSettings{})
 }
 
+// HighWatermark implements share.Log.
+func (l replicaLog) HighWatermark() (int64, error) {
+	return l.listOffset(partition.LatestTimestamp, metadata.ShareSettings{})
+}
+
 // InitialOffset implements share.Log.
 func (l replicaLog) InitialOffset(settings metadata.ShareSettings) (int64, error) {
 	if settings.Reset == metadata.ShareResetEarliest {
