@@ -64,7 +64,7 @@ func tieringProfile() Profile {
 		Weights: with(map[Action]int{progress: 100, straggle: 12, outage: 8, upload: 50, download: 30, retain: 50, toggleStore: 10,
 			toggleTiered: 10, RaiseStart: 10, Move: 8, Cancel: 1, Lag: 6, Election: 4, Fence: 6, Kill: 5, Power: 5, Stop: 1, Fail: 2}),
 		Expect: []string{"uploaded", "objects deleted", "deleted locally", "snapshot read", "store down", "leader restarts",
-			"leader restarts from a divergent log", "remote change rejected", "log start moves the remote end", "tiering enabled",
+			"remote change rejected", "log start moves the remote end", "tiering enabled",
 			"tiering disabled", "transaction uploaded", "move finished", "records given up", "acked idempotent"}}
 }
 

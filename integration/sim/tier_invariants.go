@@ -38,7 +38,7 @@ func (w *World) checkRemoteChange(old, r *metadata.RemoteLog) {
 		w.tier.deleted = max(w.tier.deleted, r.Start)
 	}
 	switch {
-	case r.End > old.End && r.Key == old.Key:
+	case r.End > old.End && r.Start == r.End: // even if the same command has committed an upload
 		w.count("log start moves the remote end")
 	case r.End > old.End:
 		w.count("uploaded")
