@@ -33,12 +33,12 @@ var inStructure = map[string]string{
 }
 
 // atLeast is how many mutants have to be found in all, and how many by random schedules; see countsAsRandom.
-const atLeast, atLeastRandom = 176, 42
+const atLeast, atLeastRandom = 189, 42
 
 // countsAsRandom reports whether a mutant counts towards atLeastRandom.
 func countsAsRandom(name string) bool {
 	return !listed(slices.Concat(mutant.Transactions, mutant.FollowerReads, mutant.Imports,
-		mutant.Placement, mutant.Clocks, mutant.Reachability, mutant.Streams, mutant.Tiering), name)
+		mutant.Placement, mutant.Clocks, mutant.Reachability, mutant.Streams, mutant.Tiering, mutant.Shares), name)
 }
 
 // The parts of the budget that the rounds before the last one get: one in so many.
@@ -70,7 +70,7 @@ func TestFindsEveryMutant(t *testing.T) {
 		t.Skip("run by make sim-mutants")
 	}
 	mutants := slices.Concat(mutant.Checks, mutant.Compaction, mutant.Groups, mutant.Transactions, mutant.FollowerReads, mutant.Imports,
-		mutant.Placement, mutant.Clocks, mutant.Reachability, mutant.Streams, mutant.Tiering)
+		mutant.Placement, mutant.Clocks, mutant.Reachability, mutant.Streams, mutant.Tiering, mutant.Shares)
 	if *sampleFlag > 0 {
 		rand.New(rand.NewPCG(*fromFlag, 0)).Shuffle(len(mutants), func(i, j int) { mutants[i], mutants[j] = mutants[j], mutants[i] })
 		mutants = mutants[:*sampleFlag]
@@ -205,6 +205,9 @@ func (h *hunt) search(m mutant.Mutant, f finding, budget time.Duration) finding 
 	}
 	if listed(mutant.Streams, m.Name) { // some only delay a commit
 		return h.directed(f, binary, `^TestS17\d`)
+	}
+	if listed(mutant.Shares, m.Name) { // share groups have schedules of their own
+		return h.directed(f, binary, "^TestS180_")
 	}
 	if listed(mutant.Placement, m.Name) { // the random schedules decommission no node
 		return h.directed(f, binary, "^TestS94_")

@@ -1,0 +1,55 @@
+package mutant
+
+const share = "fsm/share"
+
+// Shares is Cordwood with one rule of share groups dropped. The simulation of share groups finds each.
+var Shares = []Mutant{
+	// Who may write a share-partition's state.
+	{"shareAnyToken", "a write from before the leader's last read replaces the state", []Edit{
+		{"fsm/group", `|| w.Token != p.token:`, `:`},
+	}},
+	{"shareAnySequence", "a delayed write replaces a newer one", []Edit{
+		{"fsm/group", `case w.Sequence < p.sequence:`, `case false:`},
+	}},
+	{"shareDeposedReads", "a deposed leader takes the state back", []Edit{
+		{"fsm/group", `case p != nil && r.LeaderEpoch < p.leaderEpoch:`, `case false:`},
+	}},
+	{"shareDeliversEarly", "records are delivered before the first start offset is committed", []Edit{
+		{share, `return p.Committed(p.loadSequence)`, `return true`},
+	}},
+
+	// When an acknowledgement is confirmed.
+	{"shareConfirmsEarly", "an acknowledgement is confirmed before it is committed", []Edit{
+		{share, `p.normalize() return p.sequence, nil`, `p.normalize(); return p.committed, nil`},
+	}},
+	{"shareConfirmsLater", "a write confirms the acknowledgements that came after its snapshot", []Edit{
+		{share, `p.committed = max(p.committed, sequence)`, `p.committed = p.sequence`},
+	}},
+	{"shareConfirmsUnknown", "a write with an unknown outcome counts as committed", []Edit{
+		{share, `err := CoordinatorError(result) if err == nil {`,
+			`err := CoordinatorError(result); if err == nil || errors.Is(err, ErrCoordinatorUnavailable) {`},
+	}},
+
+	// Dead letters.
+	{"shareLetterEarly", "a dead letter is written for a record that is delivered again", []Edit{
+		{share, `return letters, p.sequence`, `return letters, p.committed`},
+	}},
+	{"shareLetterDropped", "a failover archives the records that wait for their dead letters", []Edit{
+		{share, `stored.State = group.ShareArchiving`, `stored.State = group.ShareArchived`},
+	}},
+	{"shareLetterTrimmed", "retention archives the records that wait for their dead letters", []Edit{
+		{share, `r := &ranges[i]; r.undelivered() {`, `r := &ranges[i]; r.undelivered() || r.archiving() {`},
+	}},
+
+	// Data loss.
+	{"shareNoRewind", "acknowledgements of lost records hide the new records at their offsets", []Edit{
+		{share, `case stored.LossEpoch < leader.LossEpoch:`, `case false:`},
+	}},
+	{"shareRewindsByOwnEpoch", "the rewind misses a log that diverges before the writer's epoch", []Edit{
+		{share, `if len(stored.Epochs) == 0 {`, `if true {`},
+	}},
+	{"shareRewindKeepsRanges", "the rewind keeps the acknowledged ranges above the start offset", []Edit{
+		{share, `p.ranges = p.ranges[:kept] p.start = min(p.start, offset)`,
+			`if offset < p.start { p.ranges, p.start = p.ranges[:kept], offset }`},
+	}},
+}
