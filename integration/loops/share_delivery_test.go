@@ -33,7 +33,6 @@ type jobQueue struct {
 // startQueueCluster starts nodes that allow locks of 100 ms.
 func startQueueCluster(t *testing.T, nodes int) *e2e.Cluster {
 	t.Helper()
-	e2e.OptIn(t, "share-groups")
 	c := e2e.Start(t, nodes, harness.Options{})
 	setResourceConfigs(t, c, kmsg.ConfigResourceTypeBroker, "", "group.share.min.record.lock.duration.ms=100")
 	return c
@@ -158,6 +157,7 @@ func awaitDeadLetters(t *testing.T, c *e2e.Cluster, topic string, want ...string
 }
 
 func TestShareDeliveryOnOneNode(t *testing.T) {
+	e2e.OptIn(t, "share-groups")
 	cluster := startQueueCluster(t, 1)
 	run := func(name string, configs []string, test func(t *testing.T, q *jobQueue)) {
 		t.Run(name, func(t *testing.T) {
@@ -252,6 +252,7 @@ func TestShareDeliveryOnOneNode(t *testing.T) {
 }
 
 func TestShareLeaderKilled(t *testing.T) {
+	e2e.OptIn(t, "share-groups")
 	c := startQueueCluster(t, 3)
 	c.CreateTopic("jobs", 1)
 	q := newJobQueue(t, c, "jobs")
@@ -268,6 +269,7 @@ func TestShareLeaderKilled(t *testing.T) {
 }
 
 func TestShareDeliversRecordsAtReusedOffsets(t *testing.T) {
+	e2e.OptIn(t, "share-groups")
 	c := startQueueCluster(t, 3)
 	c.CreateTopic("jobs", 1, "commit.durability=memory")
 	q := newJobQueue(t, c, "jobs")
@@ -291,6 +293,7 @@ func TestShareDeliversRecordsAtReusedOffsets(t *testing.T) {
 
 // TestShareConsumersSurviveKills kills five of twenty consumers, a leader and the coordinator while they work off a backlog.
 func TestShareConsumersSurviveKills(t *testing.T) {
+	e2e.OptIn(t, "share-groups")
 	const records, partitions, consumers, poisonEvery = 100_000, 6, 20, 5000
 	c := startQueueCluster(t, 3)
 	c.CreateTopic("jobs", partitions)
