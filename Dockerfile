@@ -6,6 +6,8 @@ COPY --chown=65532:65532 configs/docker/empty /var/lib/cordwood
 COPY --chown=65532:65532 configs/docker/empty /tmp
 # dev_mode keeps its journal beside the data directory.
 COPY --chown=65532:65532 configs/docker/empty /var/lib/cordwood.journal
+# The mount point of a shared volume for tier.url (configs/docker/compose.tier.yml).
+COPY --chown=65532:65532 configs/docker/empty /var/lib/cordwood.tier
 # The data directories of Kafka's images (configs/kafka_data.go). A new volume inherits the owner of its mount point.
 COPY --chown=65532:65532 configs/docker/empty /var/lib/kafka/data
 COPY --chown=65532:65532 configs/docker/empty /bitnami/kafka/data

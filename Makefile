@@ -32,6 +32,7 @@ PARALLEL = -p 4 -parallel 8
 SEQUENTIAL = configs|fsm/.*|integration|integration/sim|integration/mutant|logstore/record|transport/dialect
 export COMPOSE ?= $(if $(shell command -v docker-compose),docker-compose,docker compose)
 OVERRIDES = $(if $(filter 1,$(DEV)),:configs/docker/compose.dev.yml)$(if $(filter 1,$(MONITORING)),:configs/docker/compose.monitoring.yml)
+OVERRIDES := $(OVERRIDES)$(if $(filter 1,$(TIER)),:configs/docker/compose.tier.yml)
 PROMETHEUS ?= prometheus
 KAFKA    = integration/kafka/kafka.sh
 BROWSER ?= $(shell command -v chromium chromium-browser google-chrome chrome 2>/dev/null | head -1)
@@ -73,7 +74,7 @@ torture: build ## break a real cluster under load and check what its clients saw
 	bin/cordwood torture $(TORTURE)
 
 .PHONY: up
-up: image ## start three nodes in containers and wait until all are healthy (DEV=1 enables dev_mode, MONITORING=1 adds Prometheus and Grafana)
+up: image ## start three nodes in containers and wait until all are healthy (DEV=1 enables dev_mode, MONITORING=1 adds Prometheus and Grafana, TIER=1 an object store)
 	@$(if $(OVERRIDES),COMPOSE_FILE=docker-compose.yml$(OVERRIDES)) integration/compose/up.sh
 
 .PHONY: down
@@ -136,12 +137,12 @@ kafka-scripts: build ## run the same command lines through Kafka's scripts and o
 	$(LOOP) -run TestScriptsMatchKafkasTools -kafka "$(CURDIR)/$(KAFKA)"
 
 .PHONY: clients
-clients: build ## run every Kafka client on this machine against three nodes (ARGS="-only sarama -tables groups")
-	integration/clients/run.sh $(ARGS)
+clients: build ## run every Kafka client on this machine against three nodes (ARGS="-only sarama -tables groups"; TIER=1 tiers their topics)
+	integration/clients/run.sh $(if $(filter 1,$(TIER)),-tier) $(ARGS)
 
 .PHONY: tools
-tools: build ## run Kafka Connect, Streams, Flink and others against three nodes, killing some of them (ARGS="-only streams")
-	go run ./integration/tools $(ARGS)
+tools: build ## run Kafka Connect, Streams, Flink and others against three nodes, killing some of them (ARGS="-only streams"; TIER=1 tiers their topics)
+	go run ./integration/tools $(if $(filter 1,$(TIER)),-tier) $(ARGS)
 
 .PHONY: franz-tests
 franz-tests: build ## run franz-go's tests of groups, share groups and transactions against three nodes (FAULTS=1 kills one every 20 s)

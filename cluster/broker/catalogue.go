@@ -25,7 +25,7 @@ type Metric struct {
 // Metrics describes all metrics that a node may export, sorted by name, except the Go runtime and process metrics.
 func Metrics() ([]Metric, error) {
 	parts := append(newOwnMetrics("", "", nil).all(), newExporter(nil), newHealthMetrics(nil), mirrorMetrics{}, limitMetrics{}, clusterInfo{})
-	parts = append(parts, newClockMetrics(nil), newWriteMetrics(nil), shareMetrics{})
+	parts = append(parts, newClockMetrics(nil), newWriteMetrics(nil), shareMetrics{}, tierMetrics{})
 	for _, more := range [][]prometheus.Collector{
 		audit.Metrics(), controller.Metrics(), coordinator.Metrics(), membership.Metrics(), replica.Metrics(), transport.Metrics(),
 	} {

@@ -23,6 +23,7 @@ func (b *Broker) facts() dialect.NodeFacts {
 	f.WeakOffsets = b.weakOffsets(image)
 	f.Writes = b.writeFacts()
 	f.Mirrors = b.mirrorFacts()
+	f.Tier = b.tierFacts()
 	f.DeadLetters = b.blockedDeadLetters()
 	f.Limits = b.limitFacts()
 	b.addPlacementFacts(&f, image)

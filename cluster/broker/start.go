@@ -76,7 +76,7 @@ func (b *Broker) open(ctx context.Context) error {
 	}
 	b.registry.MustRegister(newHealthMetrics(b), newWriteMetrics(b), mirrorMetrics{b}, shareMetrics{b}, clusterInfo{b})
 	b.registry.MustRegister(newClockMetrics(b.clock))
-	b.registry.MustRegister(limitMetrics{b})
+	b.registry.MustRegister(limitMetrics{b}, tierMetrics{b})
 	b.meter = b.newMeter()
 	b.declared = b.newDeclaredTopics()
 	b.handlers = b.newHandlers()
@@ -131,7 +131,7 @@ func (b *Broker) newHandlers() *api.Handlers {
 		ProducerIDs: newProducerIDs(b.up, b.session.epoch.Load), Peers: peers{b.up}, Groups: b.groups, History: b.history.of,
 		Transactions: b.transactions, TxnPeers: newTxnPeers(b.up), Operations: b.controller,
 		Login: b.checker(), Shares: b.shares,
-		TxnLogs: b.newTxnLogs(), ImportLogs: b.replicas, SteadyLatency: b.replicas.SteadyLatency,
+		TxnLogs: b.newTxnLogs(), ImportLogs: b.replicas, SteadyLatency: b.replicas.SteadyLatency, TierAdmin: newTierAdmin(b),
 		Removed: b.history.lastRemoved, IsolatedFor: b.isolatedFor, SessionExpired: b.expiry.expired,
 	}, api.Options{Logger: b.log.With("component", "api"), Wall: b.wall,
 		WaitingBytes: b.cfg.Limits.InflightBytes.Int64() / 8, PackingBytes: b.cfg.Limits.InflightBytes.Int64() / 8})

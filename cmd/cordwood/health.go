@@ -50,6 +50,11 @@ var nextCommands = map[string]string{
 	client.MirrorBehind:      "cordwood mirror status",
 	client.MirrorOffsetsHeld: "cordwood mirror status",
 	client.MirrorStranded:    "cordwood mirror status",
+
+	client.TierUnreadable:       "cordwood tier check",
+	client.TierStoreUnavailable: "cordwood tier status",
+	client.TierUploadsStalled:   "cordwood tier status",
+	client.TierDeletionPaused:   "cordwood tier check",
 }
 
 func viewHealth(h *client.Health) *healthView {

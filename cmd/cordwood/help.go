@@ -12,7 +12,7 @@ var commandGroups = []struct {
 	commands []string
 }{
 	{"Data", []string{"topic", "produce", "consume", "group", "txn"}},
-	{"Cluster", []string{"health", "cluster", "node", "partition", "backup", "mirror"}},
+	{"Cluster", []string{"health", "cluster", "node", "partition", "tier", "backup", "mirror"}},
 	{"Security", []string{"user", "acl", "quota", "audit", "cert"}},
 	{"Server", []string{"serve", "config", "log"}},
 	{"Troubleshooting", []string{"doctor", "errors", "debug"}},

@@ -30,7 +30,7 @@ func newRoot(a *app) *cobra.Command {
 	root.AddCommand(
 		newTopicCommand(a), newPartitionCommand(a), newGroupCommand(a), newTxnCommand(a), newClusterCommand(a), newNodeCommand(a),
 		newUserCommand(a), newACLCommand(a), newQuotaCommand(a), newProfileCommand(a), newAuditCommand(a),
-		newBackupCommand(a), newMirrorCommand(a),
+		newTierCommand(a), newBackupCommand(a), newMirrorCommand(a),
 		newProduceCommand(a), newConsumeCommand(a), newVerifyCommand(a), newBenchCommand(a),
 		newServeCommand(a), newDemoCommand(a), newTortureCommand(a),
 		newConfigCommand(a), newCertCommand(a), newHealthCommand(a), newErrorsCommand(a), newVersionCommand(a), newLogCommand(a),

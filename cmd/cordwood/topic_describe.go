@@ -51,8 +51,9 @@ func writeTopic(w io.Writer, t *client.Topic, wide bool) {
 		p := &t.Partitions[i]
 		fmt.Fprintf(w, "%d\t%s\t%d\t%s\t%s\t%s\t%s\t%s\t%s\n",
 			p.Number, nodeName(p.Leader), p.LeaderEpoch, client.IDList(p.Replicas), client.IDList(p.ISR),
-			intOrDash(p.LogStartOffset), intOrDash(p.HighWatermark), logEnds(p), partitionStatus(p))
+			intOrDash(p.LogStartOffset), intOrDash(p.HighWatermark), byReplica(p, p.LogEndOffsets), partitionStatus(p))
 	}
+	writeTiers(w, t)
 	for i := range t.Partitions {
 		p := &t.Partitions[i]
 		if p.Blocker != nil {
@@ -80,6 +81,38 @@ func writeTopic(w io.Writer, t *client.Topic, wide bool) {
 	}
 }
 
+// writeTiers writes where the records of a tiered topic are.
+func writeTiers(w io.Writer, t *client.Topic) {
+	if len(t.Partitions) == 0 || t.Partitions[0].Tiers == nil {
+		return
+	}
+	_, _ = fmt.Fprintln(w, "\nPART\tIN THE STORE\tSIZE\tLOCAL START\tONLY IN THE STORE")
+	for i := range t.Partitions {
+		p := &t.Partitions[i]
+		_, _ = fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\n", p.Number, offsetRange(p.Tiers.LogStart, p.Tiers.RemoteEnd),
+			client.Bytes(p.Tiers.RemoteBytes), byReplica(p, p.Tiers.LocalStarts), onlyInStore(p.Tiers))
+	}
+}
+
+func onlyInStore(t *client.Tiers) string {
+	switch {
+	case t.OnlyRemoteEnd < 0:
+		return "unknown"
+	case t.OnlyRemoteEnd > t.RemoteEnd:
+		return fmt.Sprintf("%s; %s are in neither tier: run cordwood tier check", offsetRange(t.LogStart, t.RemoteEnd),
+			offsetRange(t.RemoteEnd, t.OnlyRemoteEnd))
+	}
+	return offsetRange(t.LogStart, t.OnlyRemoteEnd)
+}
+
+// offsetRange writes [from, end) with its last offset.
+func offsetRange(from, end int64) string {
+	if end <= from {
+		return "none"
+	}
+	return fmt.Sprintf("%d..%d", from, end-1)
+}
+
 func writePromise(w io.Writer, p *promise.Promise) {
 	for _, line := range p.Lines() {
 		fmt.Fprintln(w, line)
@@ -102,15 +135,15 @@ func commitText(c client.Commit) string {
 	return c.Rule + ", " + c.Durability
 }
 
-// logEnds writes the log ends in the order of the replicas.
-func logEnds(p *client.Partition) string {
+// byReplica writes one offset for each replica, in their order.
+func byReplica(p *client.Partition, offsets map[int32]int64) string {
 	var out []string
 	for _, id := range p.Replicas {
-		end, ok := p.LogEndOffsets[id]
+		offset, ok := offsets[id]
 		if !ok {
-			end = -1
+			offset = -1
 		}
-		out = append(out, intOrDash(end))
+		out = append(out, intOrDash(offset))
 	}
 	return strings.Join(out, "/")
 }

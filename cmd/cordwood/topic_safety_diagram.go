@@ -41,11 +41,42 @@ func (v *safetyDiagram) write(w io.Writer) {
 	for _, r := range v.Replicas {
 		fmt.Fprintf(w, "%-*s%s  %s\n", margin, v.head(r), v.lane(r, widths), v.note(r))
 	}
+	if v.tiered() {
+		_, _ = fmt.Fprintf(w, "%-*s%s  end %d\n", margin, storeHead, v.storeLane(widths), v.Facts.RemoteEnd)
+	}
 	if at := v.watermark(widths); at >= 0 {
 		fmt.Fprintf(w, "%s▲ HW\n", strings.Repeat(" ", margin+at))
 	}
 	fmt.Fprintf(w, "%s on disk   %s in memory   %s not there\n\n", onDisk, inMemory, absent)
 	v.writeOutcomes(w)
+}
+
+const storeHead = "store"
+
+// tiered reports whether the object store has any of the records.
+func (v *safetyDiagram) tiered() bool { return v.Facts.RemoteEnd > v.Facts.LogStart }
+
+func (v *safetyDiagram) storeLane(widths []int) string {
+	var b strings.Builder
+	for i, r := range v.Ranges {
+		fill := absent
+		if r.InStore {
+			fill = onDisk
+		}
+		b.WriteString(strings.Repeat(fill, widths[i]))
+	}
+	return b.String() + "|"
+}
+
+// holders names the nodes that have a range, and the object store.
+func holders(r client.RangeSafety) string {
+	switch {
+	case !r.InStore:
+		return client.IDList(r.Holders)
+	case len(r.Holders) == 0:
+		return "only the store"
+	}
+	return client.IDList(r.Holders) + " and the store"
 }
 
 // head names a replica.
@@ -62,6 +93,9 @@ func (v *safetyDiagram) head(r client.ReplicaSafety) string {
 
 func (v *safetyDiagram) margin() int {
 	m := 0
+	if v.tiered() {
+		m = len(storeHead)
+	}
 	for _, r := range v.Replicas {
 		m = max(m, len(v.head(r)))
 	}
@@ -200,7 +234,7 @@ func (v *safetyDiagram) writeOutcomes(w io.Writer) {
 		if !r.Acknowledged {
 			uncommitted += r.End - r.From
 		}
-		fmt.Fprintf(w, "%d..%d\t%s\t%s", r.From, r.End-1, client.IDList(r.Holders), client.IDList(r.OnDisk))
+		fmt.Fprintf(w, "%d..%d\t%s\t%s", r.From, r.End-1, holders(r), client.IDList(r.OnDisk))
 		records := v.Facts.Ranges()[i]
 		for _, down := range sets {
 			fate := v.Facts.IfDown(records, down)
@@ -242,6 +276,9 @@ func (v *safetyDiagram) powerText(r promise.Range) string {
 	case promise.FateSafe:
 		return "safe"
 	case promise.FateOffline:
+		if r.InStore {
+			return "in the store, unsafe election"
+		}
 		return "on disk of " + client.IDList(r.OnDisk) + ", unsafe election"
 	}
 	return "lost"

@@ -23,9 +23,26 @@ type PartitionInfo struct {
 	// LastLeader is the replica that can be re-elected on its own report, or NoNode.
 	LastLeader int32 `json:"lastLeader"`
 	// LossEpoch is the leader epoch of the last unsafe election; 0 never; at most LeaderEpoch.
-	LossEpoch int32     `json:"lossEpoch,omitempty"`
-	Safety    Safety    `json:"safety,omitempty"`
-	Missing   []Missing `json:"missing,omitempty"` // committed records that the leader lacks
+	LossEpoch int32       `json:"lossEpoch,omitempty"`
+	Safety    Safety      `json:"safety,omitempty"`
+	Missing   []Missing   `json:"missing,omitempty"` // committed records that the leader lacks
+	Remote    *RemoteInfo `json:"remote,omitempty"`  // nil unless it is tiered
+}
+
+// RemoteInfo describes the part of a tiered partition that is in the object store: the offsets [Start, End).
+type RemoteInfo struct {
+	Start   int64 `json:"start"`
+	End     int64 `json:"end"`
+	Bytes   int64 `json:"bytes"`
+	Objects int32 `json:"objects"`
+}
+
+// Info describes a remote log, which may be nil.
+func (r *RemoteLog) Info() *RemoteInfo {
+	if r == nil {
+		return nil
+	}
+	return &RemoteInfo{Start: r.Start, End: r.End, Bytes: r.Bytes, Objects: r.Objects}
 }
 
 // PartitionInfo describes a partition of this image.

@@ -34,6 +34,7 @@ type Topic struct {
 	MinISR     int32
 	MinAcks    string // as min.acks: 0, 1, a number of replicas, or all
 	Replicas   int    // of each partition
+	Tiered     bool
 	// Partitions as they are now; empty for a topic that does not exist yet.
 	Partitions []Partition
 }
@@ -47,7 +48,11 @@ type Partition struct {
 
 // Of computes the guarantees of a topic.
 func Of(t Topic) Promise {
-	return Promise{AcknowledgedWhen: t.acknowledged(), Survives: t.survives(), LostWith: t.lost(), BlockedBy: t.blocked()}
+	p := Promise{AcknowledgedWhen: t.acknowledged(), Survives: t.survives(), LostWith: t.lost(), BlockedBy: t.blocked()}
+	if t.Tiered {
+		p.LostWith += "; after local retention, the object store alone"
+	}
+	return p
 }
 
 // medium names where a replica must hold a record to count towards a commit.

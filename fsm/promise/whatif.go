@@ -22,6 +22,7 @@ type WhatIf struct {
 
 	LogStart      int64 // first offset that may be read
 	HighWatermark int64 // what is below is committed
+	RemoteEnd     int64 // what is below is in the object store; 0 if the partition is not tiered
 	Copies        []Copy
 	Voters        []Voter // of the metadata log; empty: assume that it has a majority
 }
@@ -29,6 +30,7 @@ type WhatIf struct {
 // Copy is what is known of one replica's log.
 type Copy struct {
 	ID      int32
+	Start   int64 // local log start offset of a tiered partition; else 0
 	End     int64 // next offset to append; -1 unknown
 	Flushed int64 // end of the prefix that is on disk; -1 unknown
 	Trusted bool  // certified: it has lost no acknowledged records, so it may vote
@@ -60,14 +62,15 @@ type Range struct {
 	Holders   []int32 // replicas that have all of it, by id
 	OnDisk    []int32 // replicas that have all of it on disk, by id
 	Committed bool
+	InStore   bool // the object store has all of it
 }
 
-// Ranges splits the log wherever the holders, the flushed replicas or the commit point change, from the log start to the furthest known
-// end.
+// Ranges splits the log wherever the holders, the flushed replicas, the commit point or the tier change, from the log start to the
+// furthest known end.
 func (w *WhatIf) Ranges() []Range {
-	cuts := []int64{w.LogStart, w.HighWatermark}
+	cuts := []int64{w.LogStart, w.HighWatermark, w.RemoteEnd}
 	for _, c := range w.Copies {
-		cuts = append(cuts, c.End, min(c.Flushed, c.End))
+		cuts = append(cuts, c.Start, c.End, min(c.Flushed, c.End))
 	}
 	cuts = slices.DeleteFunc(cuts, func(at int64) bool { return at < w.LogStart })
 	slices.Sort(cuts)
@@ -75,8 +78,10 @@ func (w *WhatIf) Ranges() []Range {
 	var out []Range
 	for i := 1; i < len(cuts); i++ {
 		r := Range{From: cuts[i-1], End: cuts[i], Holders: []int32{}, OnDisk: []int32{}, Committed: cuts[i] <= w.HighWatermark}
+		r.InStore = r.End <= w.RemoteEnd
+		r.Committed = r.Committed || r.InStore // also if no replica reports a high watermark
 		for _, c := range w.Copies {
-			if c.End < r.End {
+			if c.End < r.End || c.Start > r.From {
 				continue
 			}
 			r.Holders = append(r.Holders, c.ID)
@@ -97,7 +102,9 @@ func (w *WhatIf) IfDown(r Range, down []int32) Fate {
 	left := w.left(down)
 	leads := w.survives(left) || len(w.candidates(left)) > 0
 	switch {
-	case !leads && w.heldBy(r, down):
+	case w.inNoTier(r):
+		return FateLost
+	case !leads && (r.InStore || w.heldBy(r, down)):
 		return FateOffline
 	case !leads || !w.keptByLeader(r, left):
 		return FateLost
@@ -105,6 +112,11 @@ func (w *WhatIf) IfDown(r Range, down []int32) Fate {
 		return FateSafe
 	}
 	return FateOffline
+}
+
+// inNoTier reports whether every replica has deleted a range that the metadata does not know to be uploaded, as after its rollback.
+func (w *WhatIf) inNoTier(r Range) bool {
+	return !r.InStore && len(w.Copies) > 0 && !slices.ContainsFunc(w.Copies, func(c Copy) bool { return c.Start <= r.From })
 }
 
 // WhyOffline explains what stops the partition from accepting writes once these nodes are down; empty when nothing does.
@@ -131,12 +143,14 @@ func (w *WhatIf) WhyOffline(down []int32) string {
 }
 
 // IfPowerLost returns what happens to a range when all nodes lose power now and come back. FateOffline means that the
-// records are on a disk, but no replica is known to have everything, so the next leader needs an unsafe election.
+// records are on a disk or in the store, but no replica is known to have everything, so the next leader needs an unsafe election.
 func (w *WhatIf) IfPowerLost(r Range) Fate {
 	switch {
+	case w.inNoTier(r):
+		return FateLost
 	case w.Durability == metadata.DurabilityDisk && r.Committed:
 		return FateSafe
-	case len(r.OnDisk) > 0:
+	case len(r.OnDisk) > 0 || r.InStore:
 		return FateOffline
 	}
 	return FateLost

@@ -29,14 +29,17 @@ import (
 	"github.com/IBM/sarama"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/tierall"
 )
 
 type options struct {
 	binary, kafka, python, kafkajs, confluent string
 	bootstrap, only, tables                   string
 	count                                     int
-	skipAbsent                                bool
+	skipAbsent, tier                          bool
 	limit, within                             time.Duration
+
+	tierer *tierall.Tierer // nil without -tier
 }
 
 func main() {
@@ -51,6 +54,7 @@ func main() {
 	flag.StringVar(&opt.only, "only", "", "run only clients whose name matches this regular expression (groups: \"NAME, ASSIGNORS\")")
 	flag.IntVar(&opt.count, "count", 10_000, "records in each round")
 	flag.BoolVar(&opt.skipAbsent, "skip-absent", false, "do not fail for clients that are not installed")
+	flag.BoolVar(&opt.tier, "tier", false, "tier every eligible topic with minimal local retention, except for the table of logins")
 	flag.DurationVar(&opt.limit, "limit", 2*time.Minute, "time limit for each step of a round")
 	flag.DurationVar(&opt.within, "within", 3*time.Second, "longest time that a program of docs/start/first-program.md may take")
 	flag.Parse()
@@ -94,19 +98,38 @@ func (opt options) run(ctx context.Context) (ok bool, err error) {
 			fmt.Fprintln(os.Stderr, "kept the nodes' logs in", dir)
 		}
 	}()
+	if opt.bootstrap != "" && opt.tier {
+		return false, errors.New("-tier and -bootstrap exclude each other")
+	}
 	if opt.bootstrap != "" {
 		return opt.table(ctx, strings.Split(opt.bootstrap, ","), nil, dir), ctx.Err()
 	}
 	if opt.tables == "logins" { // these have nodes of their own
 		return opt.table(ctx, nil, nil, dir), ctx.Err()
 	}
-	cluster, err := harness.New(harness.Options{Binary: binary, Nodes: 3, Dir: dir, Settings: nodeSettings})
+	nodes := harness.Options{Binary: binary, Nodes: 3, Dir: dir, Settings: nodeSettings}
+	if opt.tier {
+		if err := tierall.Configure(&nodes); err != nil {
+			return false, err
+		}
+	}
+	cluster, err := harness.New(nodes)
 	if err != nil {
 		return false, err
 	}
 	defer func() { err = errors.Join(err, cluster.Close()) }()
 	if err := errors.Join(cluster.Start(), cluster.WaitReady(ctx, 60*time.Second)); err != nil {
 		return false, err
+	}
+	if opt.tier {
+		if opt.tierer, err = tierall.Start(ctx, cluster); err != nil {
+			return false, err
+		}
+		defer func() {
+			summary, stopErr := opt.tierer.Stop()
+			fmt.Println(summary)
+			err = errors.Join(err, stopErr)
+		}()
 	}
 	return opt.table(ctx, cluster.Bootstrap(), cluster, dir), ctx.Err()
 }
@@ -209,7 +232,10 @@ func (opt options) round(ctx context.Context, c Client, seeds []string, codec st
 		if err := createTopic(ctx, seeds, j.Topic, j.Partitions); err != nil {
 			return err
 		}
-		return c.Produce(ctx, j)
+		if err := c.Produce(ctx, j); err != nil || opt.tierer == nil {
+			return err
+		}
+		return opt.tierer.AwaitRemote(ctx, j.Topic)
 	})
 	if err != nil {
 		f.add("produce", "%v", err)

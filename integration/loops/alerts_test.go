@@ -58,6 +58,7 @@ var alertScenarios = []struct {
 	{"partial failures", (*alertRun).partialFailures},
 	{"wrong clock", (*alertRun).wrongClock},
 	{"limits", (*alertRun).limits},
+	{"tiered storage", (*alertRun).tieredStorage},
 }
 
 // TestAlertsAndDashboards runs the shipped alert rules and dashboard queries in Prometheus.

@@ -26,7 +26,7 @@ import (
 type options struct {
 	binary, kafka, sources, cache, out string
 	only                               *regexp.Regexp
-	download, skipAbsent               bool
+	download, skipAbsent, tier         bool
 	migrate, benchmark                 bool
 	bench                              mirrorBenchOptions
 }
@@ -41,6 +41,7 @@ func main() {
 	only := flag.String("only", "", "run only programs whose name matches this regular expression (eos: the exactly-once runs)")
 	flag.BoolVar(&opt.download, "download", false, "only download the programs")
 	flag.BoolVar(&opt.skipAbsent, "skip-absent", false, "do not fail for programs that are not installed")
+	flag.BoolVar(&opt.tier, "tier", false, "tier every eligible topic with minimal local retention")
 	flag.BoolVar(&opt.migrate, "migrate", false, "only migrate the clients of a real Kafka to Cordwood; -only then matches its version")
 	flag.BoolVar(&opt.benchmark, "bench-mirror", false, "only compare the throughput of cordwood mirror run and MirrorMaker 2")
 	opt.bench.register()
@@ -72,6 +73,9 @@ func (opt options) run(ctx context.Context) error {
 			return err
 		}
 		opt.cache = filepath.Join(dir, "cordwood-tools")
+	}
+	if opt.tier && (opt.benchmark || opt.migrate) {
+		return errors.New("-tier excludes -migrate and -bench-mirror")
 	}
 	if opt.benchmark {
 		return opt.benchMirror(ctx)

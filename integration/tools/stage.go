@@ -14,6 +14,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/tierall"
 	"cordwood/integration/internal/wait"
 	"cordwood/integration/load"
 	"cordwood/transport/client"
@@ -62,6 +63,20 @@ func newStage(ctx context.Context, binary, dir string, adjust func(*harness.Opti
 	}
 	s.client, err = kgo.NewClient(kgo.SeedBrokers(s.cluster.Bootstrap()...))
 	return s, err
+}
+
+// tierAllTopics tiers the program's topics until the stage closes, and then notes how much was read from the store.
+func (s *stage) tierAllTopics(ctx context.Context) error {
+	tierer, err := tierall.Start(ctx, s.cluster)
+	if err != nil {
+		return err
+	}
+	s.after = append(s.after, func() error {
+		summary, err := tierer.Stop()
+		s.note("%s", summary)
+		return err
+	})
+	return nil
 }
 
 // close ends all processes, the program's first.

@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/tierall"
 )
 
 // tool is a program of Kafka's ecosystem, with one use that shows whether it works with Cordwood.
@@ -67,9 +68,16 @@ func (t tool) do(ctx context.Context, opt options, dir string) (r row) {
 		return r
 	}
 	began := time.Now()
-	s, err := newStage(ctx, opt.binary, filepath.Join(dir, t.id()), t.nodes)
+	adjust := t.nodes
+	if opt.tier { // only migrations have options of their own
+		adjust = tierall.Configure
+	}
+	s, err := newStage(ctx, opt.binary, filepath.Join(dir, t.id()), adjust)
 	s.installed, s.kafka, s.sources = installed, opt.kafka, opt.sources
 	s.eos = t.eos
+	if err == nil && opt.tier {
+		err = s.tierAllTopics(ctx)
+	}
 	if err == nil {
 		err = t.run(ctx, s)
 	}

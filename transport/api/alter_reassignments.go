@@ -34,6 +34,9 @@ func handleAlterPartitionReassignments(h *Handlers, _ context.Context, r *transp
 		resp.ErrorCode, resp.ErrorMessage = code(errClusterAuthorization), message(errClusterAuthorization)
 		return body(resp)
 	}
+	if field, ok := dialect.Field(&req.UnknownTags, dialect.TagTier); ok {
+		return h.changeTier(r, req, field)
+	}
 	return h.onController(r, timeout(req.TimeoutMillis), func(ctx context.Context) kmsg.Response {
 		ctx, cancel := withTimeoutMillis(ctx, req.TimeoutMillis)
 		defer cancel()
@@ -214,6 +217,9 @@ func handleListPartitionReassignments(h *Handlers, _ context.Context, r *transpo
 	}
 	if !h.authorizeCluster(r, toDescribe) {
 		return body(errorResponse(errClusterAuthorization))
+	}
+	if field, ok := dialect.Field(&req.UnknownTags, dialect.TagTier); ok {
+		return h.describeTier(r, req, field)
 	}
 	return h.onController(r, timeout(req.TimeoutMillis), func(ctx context.Context) kmsg.Response {
 		if _, ok := dialect.Field(&req.UnknownTags, dialect.TagOperation); ok {

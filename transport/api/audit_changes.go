@@ -246,6 +246,10 @@ func (a *audit) addConfigEvent(r resource, codes map[resource]int16, atRuntime m
 }
 
 func auditReassignments(a *audit) {
+	if field, ok := dialect.Field(&a.req.(*kmsg.AlterPartitionAssignmentsRequest).UnknownTags, dialect.TagTier); ok {
+		auditTier(a, field)
+		return
+	}
 	if field, ok := dialect.Field(&a.req.(*kmsg.AlterPartitionAssignmentsRequest).UnknownTags, dialect.TagOperation); ok {
 		auditOperation(a, field)
 		return

@@ -264,6 +264,8 @@ type Deps struct {
 	Shares   Shares  // if nil, ShareFetch and ShareAcknowledge are rejected
 	// ImportLogs may be nil; then an importer cannot delete records.
 	ImportLogs ImportLogs
+	// TierAdmin may be nil; then requests on tiered storage are rejected.
+	TierAdmin TierAdmin
 	// SteadyLatency returns a topic's time-weighted acknowledgement latency on this node, since its start and in a recent window. May be
 	// nil.
 	SteadyLatency func(topic record.TopicID, window time.Duration) dialect.SteadyLatency

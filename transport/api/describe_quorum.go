@@ -197,6 +197,10 @@ func (h *Handlers) describePartitionQuorum(img *metadata.Image, topic string, n 
 			position.LogStart = s.LogStartOffset
 		}
 		state.UnknownTags.Set(dialect.TagReplicaOffsets, position.Encode())
+		if remote := h.Metadata.Image().RemoteLog(id); remote != nil && r.ID == h.Node.ID { // img may be older than s
+			tiers := dialect.ReplicaTiers{LogStart: remote.Start, LocalStart: s.LocalStart, RemoteEnd: remote.End}
+			state.UnknownTags.Set(dialect.TagReplicaTiers, tiers.Encode())
+		}
 		x.CurrentVoters = append(x.CurrentVoters, state)
 	}
 	return x

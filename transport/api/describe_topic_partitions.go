@@ -10,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/fsm/metadata"
+	"cordwood/logstore/record"
 	"cordwood/transport"
 	"cordwood/transport/dialect"
 )
@@ -63,7 +64,7 @@ func handleDescribeTopicPartitions(h *Handlers, _ context.Context, r *transport.
 		t := emptyTopicDescription(name, 0)
 		t.TopicID, t.IsInternal, t.AuthorizedOperations = topic.ID, metadata.InternalTopic(name), h.authorizedOperations(r, onTopic, name)
 		for n := first; n < len(topic.Partitions) && remaining > 0; n++ {
-			x := describePartition(img, topic.Partitions[n], int32(n), r.Conn.Listener, unreachable)
+			x := describePartition(img, topic, int32(n), r.Conn.Listener, unreachable)
 			if withHistory {
 				x.UnknownTags.Set(dialect.TagHistory, dialect.EncodeHistory(h.History(topic.Partitions[n].ID)))
 			}
@@ -127,8 +128,9 @@ func (h *Handlers) namesToDescribe(r *transport.Request, img *metadata.Image, re
 }
 
 func describePartition(
-	img *metadata.Image, p *metadata.Partition, n int32, listener string, unreachable []int32,
+	img *metadata.Image, t *metadata.Topic, n int32, listener string, unreachable []int32,
 ) kmsg.DescribeTopicPartitionsResponseTopicPartition {
+	p := t.Partitions[n]
 	x := kmsg.NewDescribeTopicPartitionsResponseTopicPartition()
 	x.Partition, x.LeaderEpoch = n, p.LeaderEpoch
 	x.LeaderID, x.ErrorCode = leaderOn(img, p, listener)
@@ -140,7 +142,9 @@ func describePartition(
 			x.OfflineReplicas = append(x.OfflineReplicas, id)
 		}
 	}
-	x.UnknownTags.Set(dialect.TagPartitionInfo, dialect.EncodePartitionInfo(img.PartitionInfo(p)))
+	info := img.PartitionInfo(p)
+	info.Remote = img.RemoteLog(record.PartitionID{Topic: t.ID, Partition: n}).Info()
+	x.UnknownTags.Set(dialect.TagPartitionInfo, dialect.EncodePartitionInfo(info))
 	return x
 }
 

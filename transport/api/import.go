@@ -82,6 +82,9 @@ func (p *produceOp) checkImport(ctx context.Context, batch *partition.ProducePar
 	if p.req.Acks != partition.AcksAll || p.req.Version < 13 {
 		return &record.BatchError{Err: kerr.InvalidRequest, Message: "an import needs acks=all and a topic id"}
 	}
+	if p.waitsForUploads(batch) {
+		return &record.BatchError{Err: errTierBacklog, Message: errTierBacklog.Error()}
+	}
 	err := p.h.withCodecSlot(ctx, func(pause func() error) error { return record.ValidateImport(batch.Records, pause) })
 	if err != nil {
 		return &record.BatchError{Err: err, Message: err.Error()}

@@ -45,6 +45,7 @@ func (c *Client) Describe(ctx context.Context, names ...string) ([]Topic, error)
 	var wg sync.WaitGroup
 	wg.Go(func() { c.fillLogEnds(replicas, topics) }) // each fills in fields of its own
 	wg.Go(func() { c.fillUncleanable(replicas, topics) })
+	wg.Go(func() { c.fillTiers(replicas, topics) })
 	parallel(pointers(topics), func(t *Topic) { c.fillBlockers(replicas, t) })
 	wg.Wait()
 	for i := range topics {
@@ -237,7 +238,7 @@ func (v *Commit) promise(minISR, replicas int, inForce metadata.PartitionInfo, p
 	}
 	t := promise.Topic{
 		Rule: metadata.CommitRule(v.Rule), Durability: metadata.Durability(v.Durability), MinAcks: v.MinAcks, MinISR: int32(minISR),
-		Replicas: replicas, Partitions: partitions,
+		Replicas: replicas, Partitions: partitions, Tiered: inForce.Remote != nil,
 	}
 	if inForce.Rule != "" {
 		t.Rule, t.Durability = inForce.Rule, inForce.Durability

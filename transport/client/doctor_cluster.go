@@ -51,6 +51,11 @@ var healthFixes = map[string]string{
 	MirrorBehind:       "find the slow topics with cordwood mirror status NAME, and check the copier's --rate, CPU and network",
 	MirrorOffsetsHeld:  "resolve that partition's stop or lag, or end its open transaction on the source",
 	MirrorStranded:     "move the source's remaining producers to this cluster, and produce those records here",
+
+	TierUnreadable:       "find what is missing or corrupt with cordwood tier check --deep",
+	TierStoreUnavailable: "check the store, and that node's network, mount or credentials",
+	TierUploadsStalled:   "cordwood tier status says what blocks each partition",
+	TierDeletionPaused:   "run cordwood tier check, then cordwood tier resume",
 }
 
 var (

@@ -127,6 +127,7 @@ func (c *Client) healthOf(ctx context.Context, v *View, facts, fenced []NodeFact
 	h.addLimits(facts)
 	h.addDeadLetters(facts)
 	h.addMirrors(v.Controller, facts)
+	h.addTier(facts)
 	h.addNodes(facts)
 	h.addWrites(v, facts, fenced)
 	h.addSkew(v, facts)

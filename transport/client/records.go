@@ -49,11 +49,14 @@ type ReadResult struct {
 	bytesLeft int            // remaining decompression budget
 	taken     map[int32]int  // records, by partition
 	ended     map[int32]bool // partitions that failed with a Gap
+	// downloading are the tiered partitions whose last response was empty although they have records at the offset.
+	downloading map[int32]bool
 }
 
 var (
-	errResultTooLarge = errors.New("too many bytes for one response: read a single partition, or start at an offset")
-	errBatchExpands   = fmt.Errorf("the batch decompresses to over %d MiB: read it with cordwood consume", maxDecompressedBytes>>20)
+	errBatchExpands     = fmt.Errorf("the batch decompresses to over %d MiB: read it with cordwood consume", maxDecompressedBytes>>20)
+	errResultTooLarge   = errors.New("too many bytes for one response: read a single partition, or start at an offset")
+	errStillDownloading = errors.New("their leader is still reading them from the object store")
 )
 
 // Records reads records. A partition whose leader does not respond is a Gap.
@@ -76,9 +79,14 @@ func (c *Client) Records(ctx context.Context, q *ReadRequest) (*ReadResult, erro
 			return nil, err
 		}
 		from, moved = found.rest(q, from)
+		moved = moved || len(found.downloading) > 0
 	}
 	if len(from) > 0 && ctx.Err() == nil {
-		c.gap(errResultTooLarge, "records of %s are missing", plural(int64(len(from)), "partition", "partitions"))
+		cause := errResultTooLarge
+		if len(found.downloading) > 0 {
+			cause = errStillDownloading
+		}
+		c.gap(cause, "records of %s are missing", plural(int64(len(from)), "partition", "partitions"))
 	}
 	slices.SortFunc(found.Records, func(a, b Record) int {
 		return cmp.Or(cmp.Compare(a.Partition, b.Partition), cmp.Compare(a.Offset, b.Offset))
@@ -95,7 +103,7 @@ func (f *ReadResult) rest(q *ReadRequest, requested map[int32]int64) (rest map[i
 	rest = map[int32]int64{}
 	for p, at := range requested {
 		moved = moved || f.Next[p] > at
-		if f.Next[p] < q.Until[p] && f.taken[p] < q.Most && !f.ended[p] {
+		if (f.Next[p] < q.Until[p] || f.downloading[p]) && f.taken[p] < q.Most && !f.ended[p] {
 			rest[p] = f.Next[p]
 		}
 	}
@@ -104,6 +112,7 @@ func (f *ReadResult) rest(q *ReadRequest, requested map[int32]int64) (rest map[i
 
 // read sends one Fetch to each leader.
 func (c *Client) read(ctx context.Context, q *ReadRequest, topic *Topic, id [16]byte, from map[int32]int64, found *ReadResult) error {
+	found.downloading = map[int32]bool{}
 	byLeader := map[int32]*kmsg.FetchRequest{}
 	for _, number := range slices.Sorted(maps.Keys(from)) {
 		p, err := topic.partition(number)
@@ -142,7 +151,11 @@ func (c *Client) read(ctx context.Context, q *ReadRequest, topic *Topic, id [16]
 		defer mu.Unlock()
 		for _, t := range resp.(*kmsg.FetchResponse).Topics {
 			for i := range t.Partitions {
-				c.take(q, &t.Partitions[i], found)
+				p := &t.Partitions[i]
+				if topic.tiered() && p.ErrorCode == 0 && len(p.RecordBatches) == 0 && from[p.Partition] < p.HighWatermark {
+					found.downloading[p.Partition] = true
+				}
+				c.take(q, p, found)
 			}
 		}
 	})

@@ -37,6 +37,11 @@ var runbooks = map[string]string{
 	MirrorBehind:       "mirror-status.md#mirror-behind",
 	MirrorOffsetsHeld:  "mirror-status.md#group-offsets-held-back",
 	MirrorStranded:     "mirror-status.md#stranded-offsets",
+
+	TierUnreadable:       "tiered-storage.md#unreadable-records",
+	TierStoreUnavailable: "tiered-storage.md#store-unavailable",
+	TierUploadsStalled:   "tiered-storage.md#stalled-uploads",
+	TierDeletionPaused:   "tiered-storage.md#after-a-restore-of-the-metadata",
 }
 
 // Runbook returns the page that says what to do about a reason, as a path in the repository that may end in #section; empty if there is

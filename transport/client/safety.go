@@ -42,8 +42,9 @@ type RangeSafety struct {
 	End          int64        `json:"end"` // exclusive
 	Holders      []int32      `json:"holders"`
 	OnDisk       []int32      `json:"onDisk"`
-	Acknowledged bool         `json:"acknowledged"` // committed: acks=all has been or may be acknowledged
-	IfDown       promise.Fate `json:"ifDown"`       // outcome if the given nodes fail permanently; without any, the current state
+	InStore      bool         `json:"inStore,omitempty"` // the object store has it; without holders, only the store
+	Acknowledged bool         `json:"acknowledged"`      // committed: acks=all has been or may be acknowledged
+	IfDown       promise.Fate `json:"ifDown"`            // outcome if the given nodes fail permanently; without any, the current state
 }
 
 // AllPartitions selects the whole topic in place of a partition number.
@@ -109,6 +110,9 @@ func factsOf(p *Partition, cluster *Cluster, reported *positions) promise.WhatIf
 			ID: id, End: at.end, Flushed: at.flushed, Trusted: slices.Contains(p.Info.Trusted, id), Alive: node != nil && node.MayLead(),
 		})
 	}
+	if tiers := tiersOf(p, reported); tiers != nil {
+		tiers.addTo(&facts)
+	}
 	return facts
 }
 
@@ -126,7 +130,8 @@ func Judge(facts promise.WhatIf, down []int32) Safety {
 	}
 	for _, r := range facts.Ranges() {
 		s.Ranges = append(s.Ranges, RangeSafety{
-			From: r.From, End: r.End, Holders: r.Holders, OnDisk: r.OnDisk, Acknowledged: r.Committed, IfDown: facts.IfDown(r, down),
+			From: r.From, End: r.End, Holders: r.Holders, OnDisk: r.OnDisk, InStore: r.InStore, Acknowledged: r.Committed,
+			IfDown: facts.IfDown(r, down),
 		})
 	}
 	return s
@@ -139,9 +144,10 @@ type position struct {
 
 // positions collects the replica positions that nodes reported for one partition.
 type positions struct {
-	own      map[int32]position // by node: of its own replica
-	byLeader map[int32]position // by replica: what the leader knows
-	hw       map[int32]int64    // by node: the high watermark that it knows
+	own      map[int32]position             // by node: of its own replica
+	byLeader map[int32]position             // by replica: what the leader knows
+	hw       map[int32]int64                // by node: the high watermark that it knows
+	tiers    map[int32]dialect.ReplicaTiers // by node: of its own replica, if the partition is tiered
 }
 
 // of returns the position of a replica: as its own node knows it, else as the leader does.
@@ -194,6 +200,7 @@ func (c *positions) add(node int32, resp *kmsg.DescribeQuorumResponseTopicPartit
 		if s.ReplicaID == node {
 			c.own[node] = at
 			c.hw[node] = resp.HighWatermark
+			c.addTiers(node, &s.UnknownTags)
 		} else if resp.ErrorCode == 0 {
 			c.byLeader[s.ReplicaID] = at
 		}
@@ -249,6 +256,6 @@ func (s *Safety) UncleanElection(to int32) Loss {
 			l.Silent = append(l.Silent, c.ID)
 		}
 	}
-	l.Records = max(0, max(0, s.HighWatermark)-l.LogEnd)
+	l.Records = max(0, max(0, s.HighWatermark)-max(l.LogEnd, s.Facts.RemoteEnd))
 	return l
 }

@@ -48,6 +48,7 @@ type Partition struct {
 	// Uncleanable reports by node why its replica of a compacted topic cannot be compacted at present.
 	Uncleanable map[int32]string `json:"uncleanable,omitempty"`
 	Blocker     *Blocker         `json:"blocker,omitempty"` // the oldest open transaction
+	Tiers       *Tiers           `json:"tiers,omitempty"`   // nil unless the topic is tiered
 
 	Topic   string                 `json:"-"`
 	Offline []int32                `json:"-"` // replicas whose nodes are not alive, or do not respond while there is no controller

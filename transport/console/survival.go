@@ -22,15 +22,18 @@ type Survival struct {
 	Copies    []Copy  `json:"copies"`
 	Ranges    []Range `json:"ranges"` // from the first record to the newest
 	Command   string  `json:"command"`
+
+	RemoteEnd int64 `json:"remoteEnd,omitempty"` // of a tiered partition: the object store has the offsets from Start to it
 }
 
 // Copy is one replica.
 type Copy struct {
 	Node    int32  `json:"node"`
 	Name    string `json:"name"`
-	End     int64  `json:"end"`     // log end offset; -1: unreachable
-	Flushed int64  `json:"flushed"` // flushed offset; -1 unknown
-	State   string `json:"state"`   // leads, in sync, behind, down, dead or no power
+	End     int64  `json:"end"`             // log end offset; -1: unreachable
+	Flushed int64  `json:"flushed"`         // flushed offset; -1 unknown
+	State   string `json:"state"`           // leads, in sync, behind, down, dead or no power
+	Start   int64  `json:"start,omitempty"` // local log start offset, if the partition is tiered
 }
 
 // Range is an offset range held by the same replicas.
@@ -52,6 +55,9 @@ const (
 	fateUnavailable = "away"   // only on failed nodes
 	fateLost        = "lost"
 	fateUnacked     = "open"
+	fateStored      = "stored"      // in the object store and on nodes
+	fateOnlyStored  = "only stored" // in the object store, and on no remaining node
+	fateNoTier      = "no tier"     // deleted on the nodes, and not known to be in the object store
 )
 
 // fateUncertain counts records that only an unreachable replica may hold. They are displayed as fateUnavailable.
@@ -78,7 +84,8 @@ func serveSurvival(q *apiRequest) (any, error) {
 // survival assesses a partition assuming that the nodes in down crash or, with power, lose power.
 func survival(s *client.Safety, down []int32, power bool) *Survival {
 	out := &Survival{Partition: s.Partition, Rule: string(s.Rule), Start: s.Facts.LogStart, High: s.HighWatermark,
-		Copies: []Copy{}, Ranges: []Range{}, Command: fmt.Sprintf("cordwood topic safety %s/%d", s.Topic, s.Partition)}
+		RemoteEnd: s.Facts.RemoteEnd,
+		Copies:    []Copy{}, Ranges: []Range{}, Command: fmt.Sprintf("cordwood topic safety %s/%d", s.Topic, s.Partition)}
 	if len(down) > 0 {
 		out.Command += " --if-down " + client.IDList(down)
 	}
@@ -87,7 +94,7 @@ func survival(s *client.Safety, down []int32, power bool) *Survival {
 	}
 	var survivors []int32
 	for i, r := range s.Replicas {
-		c := Copy{Node: r.ID, Name: nodeName(r.ID), End: r.LogEnd, Flushed: r.Flushed}
+		c := Copy{Node: r.ID, Name: nodeName(r.ID), End: r.LogEnd, Flushed: r.Flushed, Start: s.Facts.Copies[i].Start}
 		alive := s.Facts.Copies[i].Alive
 		switch {
 		case slices.Contains(down, r.ID) && power:
@@ -119,6 +126,9 @@ func survival(s *client.Safety, down []int32, power bool) *Survival {
 		out.Ranges = append(out.Ranges, r)
 	}
 	out.Level, out.Title, out.Text = describeSurvival(s, down, survivors, sums)
+	if n := sums[fateOnlyStored]; n > 0 {
+		out.Text += " Only the object store has the oldest " + thousands(n) + " records."
+	}
 	return out
 }
 
@@ -146,6 +156,12 @@ func rangeOf(s *client.Safety, r *client.RangeSafety, survivors []int32, power b
 	switch {
 	case !r.Acknowledged:
 		x.Fate = fateUnacked
+	case r.InStore && holders == 0:
+		x.Fate = fateOnlyStored
+	case r.InStore:
+		x.Fate = fateStored
+	case !unreachable && !slices.ContainsFunc(s.Facts.Copies, func(c promise.Copy) bool { return c.Start <= r.From }):
+		x.Fate = fateNoTier
 	case r.IfDown == promise.FateLost && (recoverable || unreachable):
 		x.Fate, uncertain = fateUnavailable, !recoverable
 	case r.IfDown == promise.FateLost:
@@ -173,6 +189,9 @@ func unreachableReplicas(s *client.Safety) (ids []int32) {
 
 // describeSurvival summarizes the assessment for display.
 func describeSurvival(s *client.Safety, down, survivors []int32, sums map[string]int64) (level, title, text string) {
+	if n := sums[fateNoTier]; n > 0 {
+		return levelCritical, thousands(n) + " acknowledged records are in neither tier", "Run cordwood tier check --repair."
+	}
 	if len(down) == 0 {
 		return describeCurrent(s, survivors, sums)
 	}
@@ -266,7 +285,7 @@ func singleReplicaRecords(s *client.Safety, survivors []int32) (records int64) {
 				holders++
 			}
 		}
-		if r.Acknowledged && holders == 1 {
+		if r.Acknowledged && holders == 1 && !r.InStore {
 			records += r.End - r.From
 		}
 	}

@@ -247,6 +247,8 @@ var balanceSteps = []Step{{"Preview the moves.", "cordwood cluster balance --dry
 
 var mirrorSteps = []Step{{"Show the lag, and what blocks the mirror.", "cordwood mirror status -o wide"}}
 
+var tierSteps = []Step{{"Show each node's store, and what blocks uploads.", "cordwood tier status"}}
+
 var advices = map[string]advice{
 	client.NoController: {levelCritical, func(int) string { return "No active controller" },
 		"The metadata quorum has no majority. Current leaders keep serving, but elections, metadata changes and transactions are unavailable.",
@@ -325,6 +327,16 @@ var advices = map[string]advice{
 		"After a failover, consumers would repeat what they have read since.", mirrorSteps},
 	client.MirrorStranded: {levelWarning, countTitle("mirror", "whose source received records after promotion"),
 		"These records are not copied. Move their producers to this cluster.", mirrorSteps},
+	client.TierUnreadable: {levelCritical, countTitle("tiered partition", "with unreadable records"),
+		"Consumers that reach these offsets get an error and wait. Newer records are not affected.",
+		[]Step{{"Find what is missing or corrupt.", "cordwood tier check --deep"}}},
+	client.TierStoreUnavailable: {levelWarning, countTitle("node", "without the object store"),
+		"They cannot serve older records of tiered topics, their disks fill, and new replicas wait.", tierSteps},
+	client.TierUploadsStalled: {levelWarning, countTitle("tiered partition", "with stalled uploads"),
+		"Their records stay on the nodes' disks.", tierSteps},
+	client.TierDeletionPaused: {levelWarning, func(int) string { return "Tiered topics delete nothing" },
+		"The nodes' disks and the object store grow until an operator resumes deletion.",
+		[]Step{{"Compare the store with the metadata.", "cordwood tier check"}, {"Resume.", "cordwood tier resume"}}},
 }
 
 func (p *snapshot) reason(h *client.Reason, now *Now) Reason {
@@ -437,10 +449,14 @@ func (p *snapshot) atRisk() string {
 		return fmt.Sprintf("The records of %s, if the disks of the nodes that have them are damaged.", plural(n.offline, "partition"))
 	case p.hasReason(client.DataLossPossible):
 		return "Acknowledged records may already have been lost."
+	case p.hasReason(client.TierUnreadable):
+		return "Older records that only the object store had may already have been lost."
 	case p.hasReason(client.TopicsHidden):
 		return "Unknown for the topics that are hidden from you."
 	case p.hasReason(client.MirrorSilent), p.hasReason(client.MirrorStopped):
 		return "Records that a mirror has not copied, if its source fails."
+	case p.hasReason(client.TierStoreUnavailable):
+		return "Older records that only the object store has, unless it returns."
 	case n.underReplicated > 0:
 		return "Nothing yet. " + plural(n.underReplicated, "partition") + isOrAre(n.underReplicated) + "under-replicated."
 	}

@@ -33,6 +33,8 @@ type NodeFacts struct {
 	Writes WriteFacts `json:"writes,omitzero"`
 
 	Mirrors []metadata.MirrorSummary `json:"mirrors,omitempty"` // only from the controller; without topics, and with one stop at most
+
+	Tier *TierFacts `json:"tier,omitempty"` // absent without tier.url and tiered topics
 }
 
 // LogSizes summarizes the sizes of a node's replicas, in bytes.

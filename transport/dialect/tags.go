@@ -67,6 +67,9 @@ const (
 	TagImportWriter uint32 = 10152
 	TagMirror       uint32 = 10153
 
+	TagTier         uint32 = 10160
+	TagReplicaTiers uint32 = 10161
+
 	TagShareDelivery uint32 = 10170
 	TagShareState           = group.TagShareState // 10175
 )
@@ -213,6 +216,12 @@ var fields = []privateField{
 	{TagMirror, "AlterPartitionReassignments, ListPartitionReassignments", "both", "",
 		"request, JSON: create, delete, claim, update, resume or hold a mirror; when listing, a mirror's name, or nothing for all; " +
 			"response, JSON: the command's raft index, or the mirrors. Kafka's lists are empty then"},
+
+	{TagTier, "AlterPartitionReassignments, ListPartitionReassignments", "both", "",
+		"request, JSON: repair a tiered partition, delete its orphans, or resume deletion; when listing, the node's status or the check of a " +
+			"partition; response, JSON: the status or the check. Only resuming is forwarded to the controller. Kafka's lists are empty then"},
+	{TagReplicaTiers, "DescribeQuorum", "response", "replica",
+		"of the node's own replica of a tiered partition, JSON: log start offset, local log start offset, remote end offset"},
 
 	{TagShareDelivery, "ListOffsets", "both", "partition",
 		"request: the id of a share group, the same in all partitions; response, JSON: its start offset, locks and retries at the leader, " +

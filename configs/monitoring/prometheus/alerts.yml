@@ -346,3 +346,35 @@ groups:
         annotations:
           summary: "Offsets that the source of mirror {{ $labels.mirror }} received after promotion: {{ $value }}."
           runbook_url: http://localhost:8081/docs.html?page=mirror-status#stranded-offsets
+
+  # A store that a node cannot use explains its stalled uploads, so only that is reported.
+  - name: cordwood-tier
+    rules:
+      - alert: CordwoodTierUnreadable
+        expr: sum by (job, namespace, cluster) (cordwood_tier_unreadable_partitions) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Tiered partitions of {{ $labels.job }} with records that cannot be read: {{ $value }}."
+          runbook_url: http://localhost:8081/docs.html?page=tiered-storage#unreadable-records
+      - alert: CordwoodTierStoreUnavailable
+        expr: cordwood_tier_store_up == 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} cannot use the object store."
+          runbook_url: http://localhost:8081/docs.html?page=tiered-storage#store-unavailable
+      - alert: CordwoodTierUploadsStalled
+        expr: cordwood_tier_pending_seconds > 30 unless cordwood_tier_store_up == 0
+        for: 10m
+        labels: { severity: warning }
+        annotations:
+          summary: "An upload of {{ $labels.instance }} has been due for {{ $value | humanizeDuration }}."
+          runbook_url: http://localhost:8081/docs.html?page=tiered-storage#stalled-uploads
+      - alert: CordwoodTierDeletionPaused
+        expr: max by (job, namespace, cluster) (cordwood_tier_deletion_paused) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "The tiered topics of {{ $labels.job }} delete nothing until cordwood tier resume."
+          runbook_url: http://localhost:8081/docs.html?page=tiered-storage#after-a-restore-of-the-metadata

@@ -115,7 +115,10 @@ func (r *restoration) planTopics(ctx context.Context) (missing []logcopy.NewImpo
 		n.Import = metadata.Import{Owner: owners[n.Name], PauseCompaction: true}
 		effective := current[n.Name].Values
 		if _, exists := existing[n.Name]; exists {
-			r.configsOf(t, effective) // a rerun repeats the warnings, which the interrupted run has not printed
+			// A rerun repeats the warnings, which the interrupted run has not printed.
+			if _, err := r.configsOf(ctx, t, effective); err != nil {
+				return nil, err
+			}
 		} else {
 			if effective, err = r.configure(ctx, t, &n); err != nil {
 				return nil, err
@@ -135,22 +138,27 @@ func (r *restoration) configure(ctx context.Context, t *topic, n *logcopy.NewImp
 	if err != nil {
 		return nil, err
 	}
-	n.Configs = r.configsOf(t, defaults)
+	if n.Configs, err = r.configsOf(ctx, t, defaults); err != nil {
+		return nil, err
+	}
 	return r.target.ValidateImport(ctx, *n)
 }
 
 // configsOf returns the configs that give a topic its effective values in a cluster with other defaults.
-func (r *restoration) configsOf(t *topic, defaults map[string]string) map[string]string {
+func (r *restoration) configsOf(ctx context.Context, t *topic, defaults map[string]string) (map[string]string, error) {
 	source := logcopy.Configs{Values: t.Configs, Overrides: t.Overrides}
-	configs, ignored := source.Portable(defaults)
+	portable, ignored := source.Portable(defaults)
 	if adjustment := source.Adjustment(); adjustment != "" {
 		r.warn("%s: %s", t.Name, adjustment)
 	}
 	for _, name := range ignored {
 		r.warn("%s: %s=%s is not restored, because it has no effect in Cordwood", t.Name, name, t.Configs[name])
 	}
-	maps.Copy(configs, r.opt.Configs)
-	return configs
+	configs, lacksStore, err := r.target.CreationConfigs(ctx, source, portable, r.opt.Configs)
+	if lacksStore {
+		r.warn("%s: %s", t.Name, logcopy.NotTiered)
+	}
+	return configs, err
 }
 
 // checkRetention refuses records that retention would delete right after promotion. effective are the configs of the new topic.

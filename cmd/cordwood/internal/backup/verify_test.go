@@ -202,11 +202,13 @@ func TestAllowIsNeverRestoredWithoutItsDenies(t *testing.T) {
 
 func TestConfigsAreRestoredByEffectiveValue(t *testing.T) {
 	r := restoration{opt: RestoreOptions{Configs: map[string]string{"segment.ms": "9"}}}
-	got := r.configsOf(&topic{Name: "t", Overrides: []string{"flush.ms", "remote.storage.enable", "leader.replication.throttled.replicas"},
+	got, err := r.configsOf(t.Context(), &topic{Name: "t",
+		Overrides: []string{"flush.ms", "preallocate", "leader.replication.throttled.replicas"},
 		Configs: map[string]string{
 			"retention.ms": "1", "retention.bytes": "2", "flush.ms": "3", "segment.ms": "4", "min.insync.replicas": "1",
-			"remote.storage.enable": "true", "leader.replication.throttled.replicas": "0:1", "message.format.version": "3.0",
+			"preallocate": "true", "leader.replication.throttled.replicas": "0:1", "message.format.version": "3.0",
 		}}, map[string]string{"retention.ms": "7", "retention.bytes": "2", "flush.ms": "3", "min.insync.replicas": "2"})
+	require.NoError(t, err)
 	require.Equal(t, map[string]string{"retention.ms": "1", "flush.ms": "3", "segment.ms": "9"}, got)
-	require.Equal(t, []string{"t: remote.storage.enable=true is not restored, because it has no effect in Cordwood"}, r.result.Warnings)
+	require.Equal(t, []string{"t: preallocate=true is not restored, because it has no effect in Cordwood"}, r.result.Warnings)
 }

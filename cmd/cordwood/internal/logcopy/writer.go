@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"math"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -44,11 +45,23 @@ func (w *Writer) Append(ctx context.Context, chunk Chunk) error {
 			return ErrRewound
 		}
 		batches, end := chunk.contiguous(w.End)
-		if _, err := w.send(ctx, batches, end); err != nil {
+		if err := w.sendWhenAdmitted(ctx, batches, end); err != nil {
 			return err
 		}
 	}
 	return nil
+}
+
+// backlogTimeout is how long a target may hold back an import until it has uploaded earlier records to its object store.
+const backlogTimeout = 30 * time.Minute
+
+func (w *Writer) sendWhenAdmitted(ctx context.Context, batches []byte, end int64) error {
+	for began := time.Now(); ; {
+		_, err := w.send(ctx, batches, end)
+		if !errors.Is(err, kerr.ThrottlingQuotaExceeded) || time.Since(began) > backlogTimeout || ctx.Err() != nil {
+			return err
+		}
+	}
 }
 
 // Sync updates End, and waits until everything below it is committed.

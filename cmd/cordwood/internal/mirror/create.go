@@ -175,7 +175,7 @@ func (c *checker) checkTopics(ctx context.Context, topics []logcopy.Topic) error
 		return fmt.Errorf("source: %w", err)
 	}
 	return logcopy.Each(ctx, concurrentRequests, topics, func(ctx context.Context, t logcopy.Topic) error {
-		_, ignored, err := c.planTopic(ctx, t, configs[t.Name])
+		_, notes, err := c.planTopic(ctx, t, configs[t.Name])
 		switch {
 		case errors.Is(err, kerr.TopicAlreadyExists):
 			err = fmt.Errorf("%w; use --exclude or --rename, or delete it", err)
@@ -188,8 +188,8 @@ func (c *checker) checkTopics(ctx context.Context, topics []logcopy.Topic) error
 		if adjustment := configs[t.Name].Adjustment(); adjustment != "" {
 			c.warn("%s: %s", t.Name, adjustment)
 		}
-		for _, name := range ignored {
-			c.warn("%s: %s=%s is not copied, because it has no effect in Cordwood", t.Name, name, configs[t.Name].Values[name])
+		for _, note := range notes {
+			c.warn("%s: %s", t.Name, note)
 		}
 		return nil
 	})

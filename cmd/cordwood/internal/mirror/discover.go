@@ -139,15 +139,18 @@ func topicNames(topics []logcopy.Topic) (names []string) {
 func (l *Link) localName(source string) string { return cmp.Or(l.State.Spec.Rename[source], source) }
 
 // createTopic also adopts a topic that an earlier copier created but did not add to the mirror. That one is still empty.
-func (l *Link) createTopic(ctx context.Context, t logcopy.Topic, configs logcopy.Configs) (metadata.ImportRef, error) {
-	n, _, err := l.planTopic(ctx, t, configs)
+func (c *copier) createTopic(ctx context.Context, t logcopy.Topic, configs logcopy.Configs) (metadata.ImportRef, error) {
+	n, notes, err := c.planTopic(ctx, t, configs)
 	if err == nil {
-		err = l.Target.CreateImport(ctx, n)
+		err = c.Target.CreateImport(ctx, n)
+	}
+	if err == nil && slices.Contains(notes, logcopy.NotTiered) {
+		c.opt.Log("%s: %s", n.Name, logcopy.NotTiered)
 	}
 	var created map[string]metadata.ImportRef
 	if err == nil {
-		err = l.Target.Retry(ctx, func(ctx context.Context) (err error) {
-			if created, err = l.Target.ExistingImports(ctx, map[string]string{n.Name: n.Owner}); err == nil && len(created) == 0 {
+		err = c.Target.Retry(ctx, func(ctx context.Context) (err error) {
+			if created, err = c.Target.ExistingImports(ctx, map[string]string{n.Name: n.Owner}); err == nil && len(created) == 0 {
 				err = logcopy.ErrTopicGone
 			}
 			return err
@@ -156,8 +159,8 @@ func (l *Link) createTopic(ctx context.Context, t logcopy.Topic, configs logcopy
 	return created[n.Name], err
 }
 
-// planTopic returns the topic to create after the target has validated it, and the source's configs that have no effect there.
-func (l *Link) planTopic(ctx context.Context, t logcopy.Topic, configs logcopy.Configs) (n logcopy.NewImport, ignored []string, err error) {
+// planTopic returns the topic to create after the target has validated it, and a warning for each config that is not copied.
+func (l *Link) planTopic(ctx context.Context, t logcopy.Topic, configs logcopy.Configs) (n logcopy.NewImport, notes []string, err error) {
 	spec := &l.State.Spec
 	n = logcopy.NewImport{Name: l.localName(t.Name), Partitions: t.Partitions, Replication: cmp.Or(spec.Replication, t.Replication),
 		Import: metadata.Import{Owner: metadata.MirrorOwner(l.Name)}}
@@ -172,8 +175,17 @@ func (l *Link) planTopic(ctx context.Context, t logcopy.Topic, configs logcopy.C
 	if err != nil {
 		return n, nil, err
 	}
-	n.Configs, ignored = configs.Portable(defaults)
-	maps.Copy(n.Configs, spec.Configs)
+	portable, ignored := configs.Portable(defaults)
+	for _, name := range ignored {
+		notes = append(notes, fmt.Sprintf("%s=%s is not copied, because it has no effect in Cordwood", name, configs.Values[name]))
+	}
+	var lacksStore bool
+	if n.Configs, lacksStore, err = l.Target.CreationConfigs(ctx, configs, portable, spec.Configs); err != nil {
+		return n, notes, err
+	}
+	if lacksStore {
+		notes = append(notes, logcopy.NotTiered)
+	}
 	_, err = l.Target.ValidateImport(ctx, n)
-	return n, ignored, err
+	return n, notes, err
 }

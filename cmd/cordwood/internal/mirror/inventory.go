@@ -136,6 +136,9 @@ func (v *inventory) addTopicConfigs(topic string, source, target logcopy.Configs
 	for _, key := range ignored {
 		v.add("config", topic+"/"+key, VerdictNotComparable, "it has no effect in Cordwood")
 	}
+	if source.Tiered() && !target.Tiered() {
+		v.add("config", topic+"/"+metadata.SettingRemoteStorage, VerdictNotComparable, "it is tiered only in the source")
+	}
 	if adjustment := source.Adjustment(); adjustment != "" {
 		v.add("config", topic+"/"+metadata.SettingSegmentBytes, VerdictNotComparable, "%s", adjustment)
 	}

@@ -13,6 +13,9 @@ const outcomes = {
 	away: { fill: 'var(--bad-fill)', text: 'Unavailable: no remaining node has them' },
 	lost: { fill: 'var(--bad-fill)', text: 'Lost permanently: they were in memory only' },
 	open: { fill: 'var(--none-fill)', text: 'Not acknowledged yet. Producers retry them' },
+	stored: { fill: 'var(--ok-fill)', text: 'The loss of all nodes: the object store has them too' },
+	'only stored': { fill: 'var(--data)', text: 'The loss of all nodes, but not of the object store: only it has them' },
+	'no tier': { fill: 'var(--bad-fill)', text: 'Unreadable: deleted on the nodes, and not known to be in the object store' },
 };
 const stateLabels = { leads: 'leader', behind: 'lagging', dead: 'failed' };
 const levels = { leads: 'ok', 'in sync': 'ok', behind: 'wait' };
@@ -127,9 +130,12 @@ export function safety(topic) {
 				button.disabled = isDown;
 				setStatus(button.firstChild, levels[r.state] || 'bad');
 				setText(state, stateLabels[r.state] || r.state);
-				const end = Math.max(0, dies && power ? Math.min(r.end, r.flushed) : r.end),
-					flushed = Math.max(0, Math.min(r.flushed, end));
-				rects.disk.style.width = pct(at(flushed));
+				const start = r.start ?? 0,
+					end = Math.max(start, dies && power ? Math.min(r.end, r.flushed) : r.end),
+					flushed = Math.max(start, Math.min(r.flushed, end)),
+					left = Math.max(0, at(start));
+				rects.disk.style.x = pct(left);
+				rects.disk.style.width = pct(at(flushed) - left);
 				rects.mem.style.x = pct(at(flushed));
 				rects.mem.style.width = pct(at(end) - at(flushed));
 				rects.high.style.x = `calc(${pct(at(Math.max(0, p.high)))} - 1px)`;

@@ -48,7 +48,11 @@ export async function topic() {
 		setText($('#read-only'), `Read-only: ${topicInfo.readOnly}.`).hidden = !topicInfo.readOnly;
 	};
 	meaning();
-	const showSize = (size) => setText($('#size'), `Size ${orDash(size?.bytes, bytes)}, all replicas ${orDash(size?.replicated, bytes)}`);
+	const showSize = (size) => {
+		const local = `${orDash(size?.bytes, bytes)}, all replicas ${orDash(size?.replicated, bytes)}`,
+			remote = topicInfo.partitions.reduce((sum, p) => sum + (p.tiers?.remoteBytes ?? 0), 0);
+		setText($('#size'), topicInfo.partitions.some((p) => p.tiers) ? `Local size ${local}, object store ${bytes(remote)}` : `Size ${local}`);
+	};
 	poll('sizes', {}, ({ topics }) => showSize(topics[name]), { every: 5, failed: (e) => e && showSize() });
 	topicInfo.refresh = async () => {
 		Object.assign(topicInfo, { readOnly: '' }, await request(path));
@@ -141,6 +145,40 @@ function replicasByNode() {
 	return { el, show };
 }
 
+/**
+ * Shows where the records of a tiered topic are. It stays hidden for other topics.
+ * @returns {{el: HTMLElement, show: (partitions: object[]) => void}}
+ */
+function tiersTable() {
+	const columns = ['Partition', 'In the object store|mono', 'Size|num', 'Objects|num opt', 'Local log starts|wrap quiet opt', 'Only in the object store|mono wrap'],
+		body = h('tbody');
+	const range = (from, end) => (end > from ? `${int(from)} – ${int(end - 1)}` : 'none');
+	const onlyRemote = ({ logStartOffset: start, remoteEndOffset: end, onlyRemoteEndOffset: only }) => {
+		if (only < 0) return 'unknown';
+		return only > end ? `${range(start, end)}; ${range(end, only)} are in neither tier` : range(start, only);
+	};
+	const el = h('section', { hidden: true, style: 'margin-top:var(--s5)' }, h('h2', {}, 'Tiered storage'), plainTable('Tiered storage', columns, body));
+	const show = (partitions) => {
+		const tiered = partitions.filter((p) => p.tiers);
+		el.hidden = !tiered.length;
+		list(
+			body,
+			tiered,
+			(p) => p.id,
+			(p) => row(columns, [p.id]),
+			({ children: td }, { tiers }) => {
+				const starts = Object.entries(tiers.localStartOffsets).map(([node, offset]) => `n${node} ${int(offset)}`);
+				setText(td[1], range(tiers.logStartOffset, tiers.remoteEndOffset));
+				setText(td[2], bytes(tiers.remoteBytes));
+				setText(td[3], int(tiers.objects));
+				setText(td[4], starts.join('; ') || '–');
+				setText(td[5], onlyRemote(tiers));
+			},
+		);
+	};
+	return { el, show };
+}
+
 function partitionsTab(panel, topicInfo) {
 	const body = h('tbody');
 	const blockers = h('ul', { class: 'quiet', style: 'overflow-wrap:anywhere' });
@@ -154,7 +192,8 @@ function partitionsTab(panel, topicInfo) {
 		(p) => p.id,
 		() => draw(last),
 	);
-	const byNode = replicasByNode();
+	const byNode = replicasByNode(),
+		tiers = tiersTable();
 	panel.append(
 		byNode.el,
 		h(
@@ -171,6 +210,7 @@ function partitionsTab(panel, topicInfo) {
 			),
 		),
 		table,
+		tiers.el,
 		transactions,
 	);
 	const draw = (partitions) =>
@@ -202,8 +242,10 @@ function partitionsTab(panel, topicInfo) {
 		{},
 		({ partitions }) => {
 			last = partitions;
+			topicInfo.partitions = partitions;
 			draw(partitions);
 			byNode.show(partitions);
+			tiers.show(partitions);
 			const blocked = partitions.filter((p) => p.blocker);
 			transactions.hidden = !blocked.length;
 			list(

@@ -1,0 +1,177 @@
+// Package tierall tiers the topics that a program under test creates, with minimal local retention, so that its consumers read from the
+// object store without knowing of it.
+package tierall
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"strings"
+	"sync"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+
+	"cordwood/integration/harness"
+	"cordwood/integration/internal/wait"
+	"cordwood/transport/client"
+)
+
+const (
+	interval       = 200 * time.Millisecond
+	requestTimeout = 5 * time.Second
+)
+
+// Configure gives the nodes a directory as their object store, and frequent retention checks.
+func Configure(o *harness.Options) error {
+	if o.Command != nil {
+		return errors.New("tiering cannot be combined with a command prefix")
+	}
+	dir, err := filepath.Abs(filepath.Join(o.Dir, "tier"))
+	if err != nil {
+		return err
+	}
+	o.Command = func(int) []string {
+		return []string{"env", "CORDWOOD_TIER_URL=" + dir, "CORDWOOD_STORAGE_RETENTION_CHECK_INTERVAL=" + interval.String()}
+	}
+	return os.MkdirAll(dir, 0o700)
+}
+
+// Tierer watches a cluster for new topics.
+type Tierer struct {
+	cluster *harness.Cluster
+	client  *client.Client
+	cancel  context.CancelFunc
+	running sync.WaitGroup
+
+	// The goroutine owns these until Stop.
+	tiered     int
+	seen       map[kadm.TopicID]bool // tiered, or not eligible
+	downloaded map[int]float64       // bytes, by process id
+	refused    error                 // the latest
+}
+
+// Start begins to tier every topic that is neither internal nor compacted. Stop must follow.
+func Start(ctx context.Context, cluster *harness.Cluster) (*Tierer, error) {
+	c, err := client.Connect(ctx, client.Options{Seeds: cluster.Bootstrap(), Timeout: requestTimeout})
+	if err != nil {
+		return nil, err
+	}
+	t := &Tierer{cluster: cluster, client: c, seen: map[kadm.TopicID]bool{}, downloaded: map[int]float64{}}
+	ctx, t.cancel = context.WithCancel(ctx)
+	t.running.Go(func() {
+		for round := 0; client.Pause(ctx, interval); round++ {
+			t.tierNewTopics(ctx)
+			if round%10 == 0 { // a node may be killed at any time
+				t.countDownloads(ctx)
+			}
+		}
+	})
+	return t, nil
+}
+
+// tierNewTopics leaves to the next round what fails, as during a fault.
+func (t *Tierer) tierNewTopics(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	admin := kadm.NewClient(t.client.Client)
+	topics, err := admin.ListTopics(ctx)
+	if err != nil {
+		return
+	}
+	for _, topic := range topics {
+		if topic.Err != nil || t.seen[topic.ID] {
+			continue
+		}
+		eligible, err := isEligible(ctx, admin, topic.Topic)
+		if err == nil && eligible {
+			err = tier(ctx, admin, topic.Topic)
+		}
+		if err != nil {
+			t.refused = fmt.Errorf("%s: %w", topic.Topic, err)
+			continue
+		}
+		t.seen[topic.ID] = true
+		if eligible {
+			t.tiered++
+		}
+	}
+}
+
+func isEligible(ctx context.Context, admin *kadm.Client, topic string) (bool, error) {
+	described, err := admin.DescribeTopicConfigs(ctx, topic)
+	if err != nil {
+		return false, err
+	}
+	configs, err := described.On(topic, nil)
+	if err := errors.Join(err, configs.Err); err != nil {
+		return false, err
+	}
+	for _, c := range configs.Configs {
+		if c.Key == "cleanup.policy" && strings.Contains(c.MaybeValue(), "compact") {
+			return false, nil
+		}
+	}
+	return true, nil
+}
+
+func tier(ctx context.Context, admin *kadm.Client, topic string) error {
+	results, err := admin.AlterTopicConfigs(ctx, []kadm.AlterConfig{
+		{Name: "remote.storage.enable", Value: new("true")},
+		{Name: "local.retention.ms", Value: new("1")},
+		{Name: "local.retention.bytes", Value: new("1")},
+	}, topic)
+	if err != nil {
+		return err
+	}
+	result, err := results.On(topic, nil)
+	return errors.Join(err, result.Err)
+}
+
+func (t *Tierer) countDownloads(ctx context.Context) {
+	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
+	defer cancel()
+	for _, n := range t.cluster.Answering() {
+		pid := n.Pid()
+		if bytes, ok, err := n.Metric(ctx, "cordwood_tier_downloaded_bytes_total"); ok && err == nil {
+			t.downloaded[pid] = bytes
+		}
+	}
+}
+
+// AwaitRemote waits until no leader has the first record of its partition of a topic.
+func (t *Tierer) AwaitRemote(ctx context.Context, topic string) error {
+	return wait.Until(ctx, interval, func() error {
+		status, err := t.client.TierStatus(ctx, topic)
+		if err != nil {
+			return err
+		}
+		if len(status.Partitions) == 0 {
+			return fmt.Errorf("%s is not tiered", topic)
+		}
+		for _, p := range status.Partitions {
+			if p.LocalStart <= p.LogStart && p.LocalBytes != 0 {
+				return fmt.Errorf("%s/%d is still local: %+v", topic, p.Partition, p)
+			}
+		}
+		return nil
+	})
+}
+
+// Stop ends the watch, and says how much the store was used. It fails if every topic was refused.
+func (t *Tierer) Stop() (summary string, err error) {
+	t.cancel()
+	t.running.Wait()
+	t.client.Close()
+	t.countDownloads(context.Background())
+	if t.tiered == 0 && t.refused != nil {
+		return "", fmt.Errorf("no topic could be tiered: %w", t.refused)
+	}
+	var bytes float64
+	for _, n := range t.downloaded {
+		bytes += n
+	}
+	return fmt.Sprintf("tiered topics: %d, read from the store: %s", t.tiered, client.Bytes(int64(bytes))), nil
+}
