@@ -100,7 +100,7 @@ func (c Configs) Portable(defaults map[string]string) (configs map[string]string
 		value, explicit := c.Values[name], slices.Contains(c.Overrides, name)
 		switch {
 		case name == metadata.SettingLeaderThrottled || name == metadata.SettingFollowerThrottled: // they name the source's nodes
-		case setting.Tiering && c.Tiered(): // see CreationConfigs
+		case known && setting.Tiering && c.Tiered(): // see CreationConfigs
 		case !known || !setting.Honoured || setting.Tiering:
 			if explicit {
 				ignored = append(ignored, name)
