@@ -10,6 +10,7 @@ import (
 	"cordwood/cluster/audit"
 	"cordwood/cluster/controller"
 	"cordwood/cluster/coordinator"
+	"cordwood/cluster/internal/share"
 	"cordwood/cluster/membership"
 	"cordwood/cluster/replica"
 	"cordwood/transport"
@@ -28,6 +29,7 @@ func Metrics() ([]Metric, error) {
 	parts = append(parts, newClockMetrics(nil), newWriteMetrics(nil), shareMetrics{}, tierMetrics{})
 	for _, more := range [][]prometheus.Collector{
 		audit.Metrics(), controller.Metrics(), coordinator.Metrics(), membership.Metrics(), replica.Metrics(), transport.Metrics(),
+		share.Metrics(),
 	} {
 		parts = append(parts, more...)
 	}

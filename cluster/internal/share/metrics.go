@@ -10,13 +10,26 @@ type metrics struct {
 	delivered, redelivered, accepted, released, rejected, expired, exhausted, deadLettered, lost prometheus.Counter
 }
 
-func newMetrics(r prometheus.Registerer, sessions func() int) *metrics {
-	records := prometheus.NewCounterVec(prometheus.CounterOpts{
+// Metrics returns the metrics of this package to describe them, not to collect them.
+func Metrics() []prometheus.Collector {
+	return []prometheus.Collector{newRecordsCounter(), newSessionsGauge(nil)}
+}
+
+func newRecordsCounter() *prometheus.CounterVec {
+	return prometheus.NewCounterVec(prometheus.CounterOpts{
 		Name: "cordwood_share_records_total", Help: "Records of share groups in the partitions that this node leads, by what happened to them.",
 	}, []string{"outcome"})
-	r.MustRegister(records, prometheus.NewGaugeFunc(prometheus.GaugeOpts{
+}
+
+func newSessionsGauge(sessions func() int) prometheus.GaugeFunc {
+	return prometheus.NewGaugeFunc(prometheus.GaugeOpts{
 		Name: "cordwood_share_sessions", Help: "Share sessions on this node.",
-	}, func() float64 { return float64(sessions()) }))
+	}, func() float64 { return float64(sessions()) })
+}
+
+func newMetrics(r prometheus.Registerer, sessions func() int) *metrics {
+	records := newRecordsCounter()
+	r.MustRegister(records, newSessionsGauge(sessions))
 	outcome := records.WithLabelValues
 	return &metrics{
 		delivered: outcome("delivered"), redelivered: outcome("redelivered"), accepted: outcome("accepted"),
