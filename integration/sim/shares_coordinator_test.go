@@ -102,7 +102,7 @@ func (c *shareCoordinator) handle(call *shareCall) {
 	c.shard.Handle(c.moment(), &group.RequestContext{Ticket: 1, Request: call.request})
 	effects := c.shard.Take()
 	c.shard.Apply(effects.Records)
-	start := int64(record.NoOffset)
+	start := record.NoOffset
 	if standing, _ := c.shard.Standing(shareGroupName); len(standing.Positions) > 0 {
 		start = standing.Positions[0].Offset
 	}

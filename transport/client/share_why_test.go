@@ -23,11 +23,14 @@ func TestShareVerdicts(t *testing.T) {
 		lag             int64
 		verdict, answer string
 	}{
-		"progress":       {loaded(dialect.ShareDelivery{Acquired: 1}), 5, GroupMoves, "5 records are unfinished, 1 locked; the oldest is offset 2"},
-		"slow":           {loaded(dialect.ShareDelivery{Acquired: 1, IdleMillis: 20_000}), 5, GroupUnclear, "may be slow or stalled"},
-		"hung":           {loaded(dialect.ShareDelivery{Acquired: 1, OldestMember: "m", IdleMillis: idle}), 5, GroupStuck, "ann holds the oldest"},
-		"backing off":    {loaded(dialect.ShareDelivery{BackingOff: 5, IdleMillis: idle}), 5, GroupStuck, "5 records have failed"},
-		"dead letters":   {loaded(dialect.ShareDelivery{Archiving: 1, DeadLetterError: "create it"}), 5, GroupStuck, "waits in jobs/0: create it"},
+		"progress": {loaded(dialect.ShareDelivery{Acquired: 1}), 5, GroupMoves,
+			"5 records are unfinished, 1 locked; the oldest is offset 2"},
+		"slow": {loaded(dialect.ShareDelivery{Acquired: 1, IdleMillis: 20_000}), 5, GroupUnclear, "may be slow or stalled"},
+		"hung": {loaded(dialect.ShareDelivery{Acquired: 1, OldestMember: "m", IdleMillis: idle}), 5, GroupStuck,
+			"ann holds the oldest"},
+		"backing off": {loaded(dialect.ShareDelivery{BackingOff: 5, IdleMillis: idle}), 5, GroupStuck, "5 records have failed"},
+		"dead letters": {loaded(dialect.ShareDelivery{Archiving: 1, DeadLetterError: "create it"}), 5, GroupStuck,
+			"waits in jobs/0: create it"},
 		"nobody fetches": {&shareReport{Unread: waiting, reported: true}, 4, GroupStuck, "no member fetches from it"},
 		"only markers":   {&shareReport{Unread: Unread{End: 10, Next: 10}, reported: true}, 0, GroupMoves, "no unfinished records"},
 		"no leader":      {nil, -1, GroupUnclear, "the leader of jobs/0 does not respond"},
