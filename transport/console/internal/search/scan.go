@@ -185,6 +185,9 @@ func (s *Scan) examine(r *Range, h *record.Header, batch []byte, matchesMax int)
 	if err == nil {
 		err = s.reader.Err()
 	}
+	if errors.Is(err, record.ErrBatchTooLarge) { // the topic's max.message.bytes is not the cause
+		err = fmt.Errorf("the batch decompresses to over %d MiB", decompressedMax>>20)
+	}
 	if err != nil && max(r.Next, h.BaseOffset) < min(r.End, h.EndOffset()) {
 		s.cursor.Skip("partition %d: offsets %d to %d cannot be decoded: %v", r.Partition, max(r.Next, h.BaseOffset), h.LastOffset(), err)
 	}
