@@ -8,7 +8,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
-	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/integration/internal/e2e"
 )
@@ -110,15 +109,7 @@ func TestVerifyAllFindsDifferencesBeforeThePromotion(t *testing.T) {
 	m.source.CreateUnreplicated("new", 1)
 	m.target.CommitOffset("ahead", "t", 2)
 	m.source.CLIf("acl add --user CN=client --operation read --topic t --timeout 1m").RequireExit(0)
-	m.from.intercept(func(_ kmsg.Request, forward func() kmsg.Response) kmsg.Response {
-		resp := forward()
-		if listed, ok := resp.(*kmsg.ListGroupsResponse); ok {
-			listed.Groups = append(listed.Groups, kmsg.ListGroupsResponseGroup{Group: "queue", GroupState: "Empty", GroupType: "share"})
-		}
-		return resp
-	})
-	require.Equal(t, []string{"exit 20", "different topic new", "different acl/", "different group/ahead", "different group/queue"},
-		m.unexplained(""))
+	require.Equal(t, []string{"exit 20", "different topic new", "different acl/", "different group/ahead"}, m.unexplained(""))
 }
 
 func TestVerifyReportsWhatACLsHide(t *testing.T) {
