@@ -79,10 +79,14 @@ func TestLateShareWritesChangeNothing(t *testing.T) {
 	}{
 		"a later leader": {func(w *world, r ShareReadResult) { w.readShare(ShareRead{ID: r.ID, LeaderEpoch: 4}) }, kerr.FencedLeaderEpoch},
 		"another read":   {func(w *world, r ShareReadResult) { w.readShare(ShareRead{ID: r.ID, LeaderEpoch: 3}) }, kerr.FencedStateEpoch},
-		"a later write":  {func(w *world, r ShareReadResult) { w.writeShare(r, 3, 2, sampleSnapshot) }, kerr.DuplicateSequenceNumber},
-		"itself":         {func(w *world, r ShareReadResult) { w.writeShare(r, 3, 1, ShareSnapshot{StartOffset: 1}) }, nil},
-		"a reset":        {func(w *world, _ ShareReadResult) { w.resetShare(0) }, kerr.FencedStateEpoch},
-		"a deletion":     {func(w *world, _ ShareReadResult) { w.deleteShareOffsets() }, kerr.FencedStateEpoch},
+		"a later write": {func(w *world, r ShareReadResult) {
+			require.Nil(t, w.writeShare(r, 3, 2, sampleSnapshot))
+		}, kerr.DuplicateSequenceNumber},
+		"itself": {func(w *world, r ShareReadResult) {
+			require.Nil(t, w.writeShare(r, 3, 1, ShareSnapshot{StartOffset: 1}))
+		}, nil},
+		"a reset":    {func(w *world, _ ShareReadResult) { w.resetShare(0) }, kerr.FencedStateEpoch},
+		"a deletion": {func(w *world, _ ShareReadResult) { w.deleteShareOffsets() }, kerr.FencedStateEpoch},
 		"a new group of that name": {func(w *world, r ShareReadResult) {
 			w.deleteShareGroup()
 			w.log = compact(w.log, len(w.log), false)
@@ -203,7 +207,7 @@ func shareHistory(w *world, id record.PartitionID, r *rand.Rand) {
 	case 2:
 		w.shareBeat(member, -1)
 	case 3, 4:
-		w.writeShare(w.readShare(ShareRead{ID: id}), 0, 1, sampleSnapshot)
+		_ = w.writeShare(w.readShare(ShareRead{ID: id}), 0, 1, sampleSnapshot) // rejected if an earlier step deleted the group
 	case 5:
 		w.resetShare(r.Int64N(10))
 	case 6:
@@ -246,7 +250,7 @@ func TestCompactionKeepsShareGroups(t *testing.T) {
 
 func FuzzReplayShareRecord(f *testing.F) {
 	w, id := newShareWorld(f)
-	w.writeShare(w.readShare(ShareRead{ID: id}), 0, 1, sampleSnapshot)
+	require.Nil(f, w.writeShare(w.readShare(ShareRead{ID: id}), 0, 1, sampleSnapshot))
 	for _, r := range w.log {
 		f.Add(r.Key, r.Value)
 	}

@@ -223,7 +223,7 @@ func fetchBatches(ctx context.Context, address string, offset, n int64) error {
 	if err != nil {
 		return err
 	}
-	defer conn.Close()
+	defer func() { _ = conn.Close() }()
 	for end := offset + n; offset < end; {
 		req := fetchAt("orders", 0, offset, 1)
 		req.SetVersion(12)
