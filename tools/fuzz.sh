@@ -15,11 +15,17 @@ for name; do
   grep -q " $name\$" <(functions) || { echo "there is no fuzz function $name" >&2; exit 2; }
 done
 
+# When the time is up, Go's fuzzing engine sometimes reports its own deadline as a failure. A real failure names an input or a source line.
+only_out_of_time() { # output
+  grep -qx '    context deadline exceeded' <<<"$1" && ! grep -qE 'Failing input|\.go:[0-9]+' <<<"$1"
+}
+
 failed=0
 while read -r dir name; do
   [ $# = 0 ] || [[ " $* " == *" $name "* ]] || continue
   # Minimizing an input that merely adds coverage could take the whole time.
-  if out=$(go test -vet=off "./$dir" -run '^$' -fuzz "^$name\$" -fuzztime "$time" -fuzzminimizetime 1s 2>&1 </dev/null); then
+  if out=$(go test -vet=off "./$dir" -run '^$' -fuzz "^$name\$" -fuzztime "$time" -fuzzminimizetime 1s 2>&1 </dev/null) ||
+    only_out_of_time "$out"; then
     echo "ok    $dir $name: $(grep -o 'execs: [0-9]*' <<<"$out" | tail -1 | cut -d ' ' -f 2) inputs"
   else
     printf '%s\nFAIL  %s %s\n' "$out" "$dir" "$name"
