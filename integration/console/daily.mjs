@@ -189,7 +189,8 @@ export function dailyTests(browser, { lab, command, shell }) {
 			await command('topic', 'create', 'invoices', '-p', '2', '-r', '3');
 			for (const p of ['0', '1']) await command('produce', 'invoices', '-p', p, '--count', '50', '-q');
 			await command('group', 'reset', name, 'invoices/0', '--to', '20', '--yes');
-			const page = await visit(`groups.html#${encodeURIComponent(name)}`);
+			const deleted = /404 \(Not Found\) \S+\/v1\/groups\/a%2Fb/; // a poll can follow the deletion
+			const page = await visit(`groups.html#${encodeURIComponent(name)}`, deleted);
 			await waitForText(page, '#offsets p', /leaves out 50 records in 1 partition/);
 			assert.deepEqual((await cells(page, '#offsets')).map((r) => r.slice(2, 5)), [['20', '50', '30'], ['none', '50', 'up to 50']]);
 			await inspectAll(page, 'group');
