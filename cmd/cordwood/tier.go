@@ -121,7 +121,7 @@ func (v *tierResumeView) table(w io.Writer, _ bool) {
 	}
 }
 
-// checkResumable refuses while a partition may have a gap. Once deletion has resumed, its leader could give up the records in it.
+// checkResumable refuses while a partition may have a gap: the restore is not complete, and the warning of health must stay until it is.
 func checkResumable(s *client.TierStatus) error {
 	if !s.DeletionPaused {
 		return nil

@@ -27,7 +27,7 @@ type RemoteLog struct {
 	Disabling bool   `json:"disabling,omitempty"` // Tier.Disabling
 
 	// FirstEpoch is the first leader epoch in which the partition was tiered. A replica that has records of it, or of a later one, deletes
-	// only what was uploaded.
+	// only what was uploaded. It is -1 once the metadata has been restored; see pauseTierDeletion.
 	FirstEpoch int32 `json:"firstEpoch"`
 
 	Start    int64 `json:"start"`    // the log start offset for clients
@@ -130,8 +130,19 @@ func (s *State) removeTierTombstones(c *RemoveTierTombstones) {
 	}
 }
 
+// pauseTierDeletion also forgets when each partition was first tiered. A leader that lacks records from before then raises the log start
+// offset above them, which deletes the remote log. With restored metadata those records may be in objects that a repair can find, so such
+// a gap must stay open until an operator closes it, even if deletion is resumed first.
 func (s *State) pauseTierDeletion(c *PauseTierDeletion) {
 	s.head.tier.Paused = c.Paused && s.head.tier.StoreID != ""
+	if !s.head.tier.Paused {
+		return
+	}
+	for id, r := range maps.Collect(s.head.RemoteLogs()) {
+		next := *r
+		next.FirstEpoch = record.NoEpoch
+		s.putRemoteLog(id, &next)
+	}
 }
 
 // sharedTierStore returns the identity of the store that every node has read.

@@ -216,6 +216,18 @@ func TestPauseLastsAsLongAsThereAreObjects(t *testing.T) {
 	require.False(t, w.s.Image().TierDeletionPaused())
 }
 
+func TestPauseForgetsWhenTieringBegan(t *testing.T) {
+	w := newTierWorld(t)
+	p := w.tieredTopic("t")
+	want := *w.remote(p)
+	w.apply(&PauseTierDeletion{})
+	require.Equal(t, want, *w.remote(p))
+	w.apply(&PauseTierDeletion{Paused: true})
+	w.apply(&PauseTierDeletion{})
+	want.FirstEpoch = record.NoEpoch
+	require.Equal(t, want, *w.remote(p))
+}
+
 func TestUnsafeElectionLosesNothingBelowRemoteEnd(t *testing.T) {
 	leader := BrokerEpoch{ID: 1, Epoch: 1}
 	for name, c := range map[string]struct {
