@@ -315,3 +315,30 @@ func TestS82_LeaderAndCoordinatorAgreeOnTheLossEpoch(t *testing.T) {
 		})
 	})
 }
+
+// TestS83_ProducerCannotContinueAfterATimeout: its next record would begin a new transaction, which would commit without the first one.
+func TestS83_ProducerCannotContinueAfterATimeout(t *testing.T) {
+	transacting(t, func(s txnScript) {
+		deadline := s.state.now.Add(txnTimeout)
+		s.write(s.x)
+		for s.state.now.Before(deadline) {
+			s.run()
+		}
+		s.run()
+		s.Empty(s.open())
+		s.False(s.write(s.y).acked)
+	})
+}
+
+func TestS84_TransactionalBatchWithAcksOneWaitsForTheCommit(t *testing.T) {
+	transacting(t, func(s txnScript) {
+		s.write(s.x) // so that the next batch needs no verification
+		r := s.p.write(s.x)
+		r.acks = 1
+		s.deliver(s.take(0))
+		s.x.runCallbacks()
+		s.Empty(s.net, "the batch is on the leader alone")
+		s.run()
+		s.True(r.acked)
+	})
+}
