@@ -2,10 +2,12 @@ package torture
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"cordwood/integration/torture/history"
 	"cordwood/transport/client"
@@ -111,14 +113,27 @@ func settingsOf(t history.Topic, foreign bool) map[string]*string {
 // createTopics creates the topics.
 func createTopics(ctx context.Context, admin *kadm.Client, topics []history.Topic, foreign bool) error {
 	for _, t := range topics {
-		ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
-		r, err := admin.CreateTopic(ctx, partitions, int16(t.Replicas), settingsOf(t, foreign), t.Name)
-		cancel()
-		if err != nil {
-			return fmt.Errorf("create topic %s: %w (%s)", t.Name, err, r.ErrMessage)
+		if err := createTopic(ctx, admin, t, settingsOf(t, foreign)); err != nil {
+			return err
 		}
 	}
 	return nil
+}
+
+// createTopic retries a tiered topic, which is refused in the first seconds of a cluster, until all nodes have read the store.
+func createTopic(ctx context.Context, admin *kadm.Client, t history.Topic, configs map[string]*string) error {
+	ctx, cancel := context.WithTimeout(ctx, 30*time.Second)
+	defer cancel()
+	for {
+		r, err := admin.CreateTopic(ctx, partitions, int16(t.Replicas), configs, t.Name)
+		if err == nil {
+			return nil
+		}
+		awaitsStore := t.Tiered && errors.Is(err, kerr.InvalidConfig)
+		if !awaitsStore || !client.Pause(ctx, time.Second) {
+			return fmt.Errorf("create topic %s: %w (%s)", t.Name, err, r.ErrMessage)
+		}
+	}
 }
 
 // foreignTopics returns the topics for a cluster that knows only Kafka's own settings.
