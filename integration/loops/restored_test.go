@@ -37,7 +37,7 @@ func TestRestoredNodeLosesNothing(t *testing.T) {
 	for round := range e2e.Rounds(1) {
 		for _, from := range []string{lastProcess, earlierProcess, inPlace, volume} {
 			c := e2e.Prepare(t, 3, harness.Options{})
-			if from == volume && !volumes(t, c) {
+			if from == volume && !volumes(t, c, 2<<30) {
 				continue
 			}
 			r := restoredOf(t, c, rng)

@@ -15,11 +15,9 @@ import (
 	"cordwood/integration/internal/e2e"
 )
 
-const volumeBytes = 2 << 30 // of each volume; its file is sparse
-
-// volumes puts the data directory of every node, none of which has started, on a file system of its own. It returns false where this user
-// may not mount one.
-func volumes(t *testing.T, c *e2e.Cluster) bool {
+// volumes puts the data directory of every node, none of which has started, on a file system of its own, in a sparse file of volumeBytes.
+// It returns false where this user may not mount one.
+func volumes(t *testing.T, c *e2e.Cluster, volumeBytes int64) bool {
 	t.Helper()
 	for _, n := range c.Nodes {
 		image := image(n)
@@ -28,12 +26,12 @@ func volumes(t *testing.T, c *e2e.Cluster) bool {
 		require.NoError(t, f.Truncate(volumeBytes))
 		require.NoError(t, f.Close())
 		if out, err := exec.Command("mkfs.ext4", "-q", image).CombinedOutput(); err != nil {
-			t.Log("NOT TESTED: snapshots of volumes, because there is no mkfs.ext4:", err, string(out))
+			t.Log("NOT TESTED: nodes on volumes, because there is no mkfs.ext4:", err, string(out))
 			return false
 		}
 		require.NoError(t, os.MkdirAll(n.DataDir(), 0o755))
 		if out, err := exec.Command("mount", "-o", "loop", image, n.DataDir()).CombinedOutput(); err != nil {
-			t.Log("NOT TESTED: snapshots of volumes, because this user may not mount them:", err, string(out))
+			t.Log("NOT TESTED: nodes on volumes, because this user may not mount them:", err, string(out))
 			return false
 		}
 		t.Cleanup(func() {
@@ -61,5 +59,13 @@ func rollBack(t *testing.T, n *harness.Node, to string) {
 	t.Helper()
 	e2e.Exec(t, "umount", n.DataDir())
 	e2e.Exec(t, "cp", "--sparse=always", to, image(n))
+	e2e.Exec(t, "mount", "-o", "loop", image(n), n.DataDir())
+}
+
+// replaceVolume gives a stopped node an empty volume of the same size.
+func replaceVolume(t *testing.T, n *harness.Node) {
+	t.Helper()
+	e2e.Exec(t, "umount", n.DataDir())
+	e2e.Exec(t, "mkfs.ext4", "-q", "-F", image(n))
 	e2e.Exec(t, "mount", "-o", "loop", image(n), n.DataDir())
 }
