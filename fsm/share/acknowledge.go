@@ -40,11 +40,8 @@ func CheckAcknowledgements(acks []Acknowledgement, renews bool) error {
 	return nil
 }
 
-// Acknowledge applies all of a member's acknowledgements or, with an error, none. They must have passed CheckAcknowledgements. As in
-// Kafka, offsets below the start offset are ignored.
-//
-// Success may be reported only once Committed(sequence) is true. That holds even if nothing changed: the change that finished an ignored
-// offset may still be uncommitted.
+// Acknowledge applies all of a member's acknowledgements or, with an error, none. They must have passed CheckAcknowledgements.
+// Success may be reported only once Committed(sequence) is true.
 func (p *Partition) Acknowledge(now time.Time, member string, acks []Acknowledgement) (sequence int64, err error) {
 	p.Tick(now)
 	for i, a := range acks {
@@ -56,7 +53,7 @@ func (p *Partition) Acknowledge(now time.Time, member string, acks []Acknowledge
 		}
 	}
 	for _, a := range acks {
-		for first := max(a.First, p.start); first <= a.Last; {
+		for first := a.First; first <= a.Last; {
 			kind, end := a.run(first)
 			ranges := p.isolate(first, end)
 			for i := range ranges {
@@ -69,11 +66,12 @@ func (p *Partition) Acknowledge(now time.Time, member string, acks []Acknowledge
 	return p.sequence, nil
 }
 
-// checkLocks checks that member holds the offsets of a.
+// checkLocks checks that member holds the offsets of a. Kafka ignores those below the start offset, and so confirms a late acknowledgement
+// that has no effect: a reject without a dead letter, or the renewal of a lock that is gone.
 func (p *Partition) checkLocks(member string, a Acknowledgement) error {
 	switch {
-	case a.Last < p.start:
-		return nil
+	case a.First < p.start:
+		return fmt.Errorf("%w: offset %d is already finished; the member's lock may have expired", ErrRecordState, a.First)
 	case len(p.ranges) == 0:
 		return fmt.Errorf("%w: no record is acquired", ErrRecordState)
 	case a.Last >= p.end():

@@ -134,7 +134,10 @@ func (m *model) acknowledge() {
 		last++
 	}
 	if m.rnd.IntN(12) == 0 {
-		member = "stranger"
+		first = max(0, first-1)
+	}
+	if m.rnd.IntN(12) == 0 {
+		member = "other"
 	}
 	types := make([]int8, []int{1, last - first + 1}[m.rnd.IntN(2)])
 	for i := range types {

@@ -80,7 +80,7 @@ func TestBadAcknowledgementsChangeNothing(t *testing.T) {
 		{"unknown type", []Acknowledgement{ack(6, 6, 5)}, ErrInvalidRequest},
 		{"negative type", []Acknowledgement{ack(6, 6, -1)}, ErrInvalidRequest},
 		{"renewal without the flag", []Acknowledgement{ack(6, 6, Renew)}, ErrInvalidRequest},
-		{"all offsets", []Acknowledgement{ack(math.MinInt64, math.MaxInt64, Accept)}, ErrInvalidRequest},
+		{"all offsets", []Acknowledgement{ack(math.MinInt64, math.MaxInt64, Accept)}, ErrRecordState},
 		{"not delivered", []Acknowledgement{ack(1, 1, Accept), ack(20, 20, Accept)}, ErrInvalidRequest},
 		{"another member's", []Acknowledgement{ack(1, 1, Accept), ack(9, 10, Accept)}, ErrRecordState},
 	}
@@ -135,18 +135,17 @@ func TestBackoffDoublesUpToItsMaximum(t *testing.T) {
 	}
 }
 
-func TestRepeatedAcknowledgementWaitsForTheFirst(t *testing.T) {
+func TestAcknowledgementIsCommittedByAWriteThatIncludesIt(t *testing.T) {
 	p := newTestPartition(t, defaultSettings())
 	fetch(p, t0, claim("a"), batchesOf(2))
-	mustAck(t, p, t0, "a", ack(0, 0, Accept))
+	first := mustAck(t, p, t0, "a", ack(0, 0, Accept))
 	write := p.Write()
-	repeated := mustAck(t, p, t0, "a", ack(0, 0, Accept))
 	later := mustAck(t, p, t0, "a", ack(1, 1, Accept))
 
 	require.ErrorIs(t, p.OnWritten(write.Sequence, kerr.NotCoordinator), ErrCoordinatorUnavailable)
-	require.False(t, p.Committed(repeated))
+	require.False(t, p.Committed(first))
 	require.NoError(t, p.OnWritten(write.Sequence, nil))
-	require.True(t, p.Committed(repeated))
+	require.True(t, p.Committed(first))
 	require.False(t, p.Committed(later))
 }
 
@@ -221,5 +220,18 @@ func TestRewindAfterDataLoss(t *testing.T) {
 			p = mustLoad(t, stored, metadata.Partition{LeaderEpoch: 6, LossEpoch: 5}, tt.log, defaultSettings())
 			require.Equal(t, int64(100), p.Write().StartOffset, "a loss is applied once")
 		})
+	}
+}
+
+func TestLateAcknowledgementFailsAfterTheStartOffsetHasPassed(t *testing.T) {
+	p, log := newTestPartition(t, defaultSettings()), batchesOf(2)
+	fetch(p, t0, claim("slow"), log)
+	late := t0.Add(time.Minute)
+	p.Tick(late)
+	require.Equal(t, "0-1x2", format(fetch(p, late, claim("other"), log)))
+	mustAck(t, p, late, "other", ack(0, 1, Accept))
+	for _, kind := range []int8{Accept, Release, Reject, Renew} {
+		_, err := p.Acknowledge(late, "slow", []Acknowledgement{ack(0, 1, kind)})
+		require.ErrorIs(t, err, ErrRecordState, "type %d", kind)
 	}
 }

@@ -240,7 +240,6 @@ func (h holding) send(types []int8) {
 		return
 	}
 	w.note("%s sends %v from offset %d to node %d", h.member, types, h.first, n.id)
-	start := n.p.Status().StartOffset
 	acks := []share.Acknowledgement{{First: h.first, Last: h.first + int64(len(types)) - 1, Types: types}}
 	sequence, err := n.p.Acknowledge(w.now, h.member, acks)
 	if err != nil {
@@ -249,13 +248,13 @@ func (h holding) send(types []int8) {
 	for i, kind := range types {
 		offset, id := h.first+int64(i), h.records[i]
 		delete(n.locks, offset)
-		switch {
-		case kind == share.Accept:
+		switch kind {
+		case share.Accept:
 			w.handled[id] = true
 			n.unconfirmed = append(n.unconfirmed, unconfirmedAck{sequence, id, kind})
-		case kind == share.Reject && offset >= start:
+		case share.Reject:
 			n.unconfirmed = append(n.unconfirmed, unconfirmedAck{sequence, id, kind})
-		case kind == share.Renew:
+		case share.Renew:
 			n.locks[offset] = w.now.Add(w.settings.LockDuration)
 		}
 	}
