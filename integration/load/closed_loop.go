@@ -20,14 +20,44 @@ import (
 // Commits runs one closed-loop offset committer per group and returns the commits per second.
 func Commits(ctx context.Context, seeds []string, topic string, groups int, during time.Duration) (float64, error) {
 	return closedLoop(ctx, groups, during, func(ctx context.Context, i int) (*requester, error) {
-		name := fmt.Sprintf("commits-%d", i)
-		conn, err := dialCoordinator(ctx, seeds, name)
-		offset := int64(0)
-		return &requester{conn, func() kmsg.Request {
-			offset++
-			return CommitRequest(name, topic, offset)
-		}}, err
+		return newCommitter(ctx, seeds, fmt.Sprintf("commits-%d", i), topic)
 	})
+}
+
+func newCommitter(ctx context.Context, seeds []string, group, topic string) (*requester, error) {
+	conn, err := dialCoordinator(ctx, seeds, group)
+	offset := int64(0)
+	return &requester{conn, func() kmsg.Request {
+		offset++
+		return CommitRequest(group, topic, offset)
+	}}, err
+}
+
+// CommitLatencies commits one offset after another, with a pause between them, until ctx ends, and at least one. It waits for the last
+// commit, so that a slow one is not left out.
+func CommitLatencies(ctx context.Context, seeds []string, group, topic string, pause time.Duration) ([]time.Duration, error) {
+	setup, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+	defer cancel()
+	committer, err := newCommitter(setup, seeds, group, topic)
+	if err != nil {
+		return nil, err
+	}
+	defer committer.conn.Close()
+	if err := committer.warm(setup); err != nil {
+		return nil, err
+	}
+	var took []time.Duration
+	for len(took) == 0 || client.Pause(ctx, pause) {
+		request, cancel := context.WithTimeout(context.WithoutCancel(ctx), time.Minute)
+		began := time.Now()
+		err := committer.roundTrip(request)
+		took = append(took, time.Since(began))
+		cancel()
+		if err != nil {
+			return nil, fmt.Errorf("commit an offset of %s: %w", group, err)
+		}
+	}
+	return took, nil
 }
 
 // Appends is Commits for producers that each write a record to their own partition, with acks=all. The record is as large as that of a

@@ -29,13 +29,12 @@ const (
 var distanceRows = []string{latencyRow, smallBatchesRow, largeBatchesRow, catchUpRow}
 
 type distanceOptions struct {
-	roundTrips, rows     string
+	roundTrips           string
 	producers, catchUpMB int
 }
 
 func (o *distanceOptions) register(f *flag.FlagSet) {
 	f.StringVar(&o.roundTrips, "round-trips", "0,2,20,70", "round-trip times between the nodes for -distance, in milliseconds")
-	f.StringVar(&o.rows, "rows", strings.Join(distanceRows, ","), "what -distance measures")
 	f.IntVar(&o.producers, "producers", 20, "producers that share the 200 records/s of the row latency")
 	f.IntVar(&o.catchUpMB, "catch-up-mb", 200, "MB that the new replica copies in the row catch-up")
 }
@@ -52,16 +51,15 @@ type distancePlan struct {
 	subjects   []subject
 }
 
-func (o distanceOptions) plan(subjects []subject) (distancePlan, error) {
+func (o distanceOptions) plan(rowList string, subjects []subject) (distancePlan, error) {
 	if o.producers < 1 || o.catchUpMB < 1 {
 		return distancePlan{}, errors.New("-producers and -catch-up-mb must be at least 1")
 	}
-	p := distancePlan{rows: strings.Split(o.rows, ","), producers: o.producers, subjects: subjects}
-	for _, row := range p.rows {
-		if !slices.Contains(distanceRows, row) {
-			return distancePlan{}, fmt.Errorf("-rows: unknown row %q: want %s", row, strings.Join(distanceRows, ", "))
-		}
+	rows, err := selectRows(rowList, distanceRows)
+	if err != nil {
+		return distancePlan{}, err
 	}
+	p := distancePlan{rows: rows, producers: o.producers, subjects: subjects}
 	for text := range strings.SplitSeq(o.roundTrips, ",") {
 		n, err := strconv.Atoi(text)
 		if err != nil || n < 0 || n > 1000 {
@@ -104,7 +102,7 @@ type distanceBench struct {
 // error. One cluster runs at a time, for all rows and round-trip times: only the delay of the proxy changes.
 func distance(ctx context.Context, opt options, p plan) (err error) {
 	b := &distanceBench{bench: bench{options: opt}, results: distanceResults{}}
-	if b.plan, err = opt.distance.plan(p.subjects()); err != nil {
+	if b.plan, err = opt.distance.plan(opt.fixedRate.rows, p.subjects()); err != nil {
 		return err
 	}
 	plotted := opt.fixedRate.svg != ""

@@ -30,7 +30,7 @@ const (
 
 var recordValue = jsonLines(load.RecordBytes)
 
-// destination is a topic with one partition that nobody else writes to.
+// destination is a topic that nobody else writes to. It has one partition, unless a function takes their number.
 type destination struct {
 	seeds []string
 	topic string

@@ -19,7 +19,7 @@ func distancePlanOf(t *testing.T, args string) (distancePlan, error) {
 	t.Helper()
 	o, err := optionsOf(t, "-distance "+args)
 	require.NoError(t, err)
-	return o.distance.plan([]subject{{}, {rule: "isr"}})
+	return o.distance.plan(o.fixedRate.rows, []subject{{}, {rule: "isr"}})
 }
 
 func TestDistancePlanRejectsWrongFlags(t *testing.T) {

@@ -4,8 +4,8 @@
 //
 // contender.round measures one of the two in one round. What it needs of a cluster is systems.System.
 //
-// The fixed-rate workloads (workloads.go) follow on clusters of their own, and have a table of their own; see fixed_rate.go. Two more
-// benchmarks run only on request: -distance (distance.go) and -highest-rate (highest_rate.go).
+// The fixed-rate workloads (workloads.go) follow on clusters of their own, and have a table of their own; see fixed_rate.go. More
+// benchmarks run only on request: -distance (distance.go), -highest-rate (highest_rate.go) and -share-groups (share.go).
 package main
 
 import (
@@ -32,7 +32,7 @@ type options struct {
 	bytes              int64
 	count, rounds      int
 	warmup             int
-	latencyOnly        bool
+	latencyOnly, short bool
 	cold               bool // don't fill the page cache first
 
 	txnOnly              bool
@@ -44,12 +44,16 @@ type options struct {
 
 	distanceOnly, highestRateOnly bool
 	distance                      distanceOptions
+
+	shareGroupsOnly bool
 }
 
 func main() {
 	opt := options{txnWarmup: 45 * time.Second, txnSample: 3 * time.Second, openTxns: 10000}
-	mb := flag.Int64("mb", 1000, "MB to write in each round, with acks=all and again with acks=1")
-	short := flag.Bool("short", false, "a quick check: 64 MB, 1,000 synchronous records, 500 open transactions, two rounds, cold caches")
+	mb := flag.Int64("mb", 1000,
+		"MB to write in each round, with acks=all and again with acks=1; -share-groups: to each topic, by default 2000")
+	flag.BoolVar(&opt.short, "short", false,
+		"a quick check: 64 MB, 1,000 synchronous records, 500 open transactions, two rounds, cold caches")
 	flag.StringVar(&opt.binary, "binary", "bin/cordwood", "path of the cordwood binary")
 	flag.StringVar(&opt.kafka, "kafka", "integration/kafka/kafka.sh", "path of the script that runs Kafka")
 	flag.StringVar(&opt.dir, "dir", "", "directory for data (default: the system's temporary directory)")
@@ -65,11 +69,12 @@ func main() {
 	flag.BoolVar(&opt.fixedRateOnly, "fixed-rate", false, "only measure the fixed-rate workloads")
 	flag.BoolVar(&opt.distanceOnly, "distance", false, "only measure replication between nodes that are far apart")
 	flag.BoolVar(&opt.highestRateOnly, "highest-rate", false, "only search for the highest rate with an end-to-end p99 under 100 ms")
+	flag.BoolVar(&opt.shareGroupsOnly, "share-groups", false, "only measure share groups")
 	opt.fixedRate.register(flag.CommandLine)
 	opt.distance.register(flag.CommandLine)
 	flag.Parse()
 	opt.bytes = *mb * 1e6
-	if *short {
+	if opt.short {
 		opt.bytes, opt.count, opt.warmup, opt.rounds, opt.cold = 64e6, 1000, 1000, 2, true
 		opt.txnWarmup, opt.txnSample, opt.openTxns = time.Second, time.Second/2, 500
 		opt.fixedRate.shorten()
@@ -115,6 +120,8 @@ func run(ctx context.Context, opt options) error {
 		benchmark = distance
 	case opt.highestRateOnly:
 		benchmark = highestRate
+	case opt.shareGroupsOnly:
+		benchmark = shareGroups
 	case !opt.fixedRateOnly:
 		if err := inTempDir(opt, func(opt options) error { return compare(ctx, opt) }); err != nil || opt.latencyOnly || opt.txnOnly {
 			return err

@@ -2,24 +2,25 @@ package main
 
 import (
 	"cmp"
+	"errors"
 	"flag"
 	"fmt"
 	"slices"
 )
 
 var (
-	distanceFlags = []string{"round-trips", "rows", "producers", "catch-up-mb"}
+	distanceFlags = []string{"round-trips", "producers", "catch-up-mb"}
 	sharedFlags   = []string{"binary", "kafka", "dir", "short", "cold", "systems", "baseline", "profiles", "repeat", "duration", "jvm-warmup"}
 )
 
-// applyMode sets the defaults of -distance or -highest-rate, and rejects the parsed flags that would have no effect.
+// applyMode sets the defaults of a benchmark that runs only on request, and rejects the parsed flags that would have no effect.
 func (o *options) applyMode(flags *flag.FlagSet) error {
 	var given []string
 	flags.Visit(func(f *flag.Flag) { given = append(given, f.Name) })
 	switch {
 	case o.distanceOnly:
 		o.fixedRate.duration = cmp.Or(o.fixedRate.duration, distanceRun)
-		return allowOnly(given, "distance", slices.Concat(sharedFlags, distanceFlags, []string{"svg"}))
+		return allowOnly(given, "distance", slices.Concat(sharedFlags, distanceFlags, []string{"rows", "svg"}))
 	case o.highestRateOnly:
 		o.fixedRate.duration = cmp.Or(o.fixedRate.duration, searchStep)
 		if !slices.Contains(given, "workloads") {
@@ -29,13 +30,32 @@ func (o *options) applyMode(flags *flag.FlagSet) error {
 			o.fixedRate.rates = "full"
 		}
 		return allowOnly(given, "highest-rate", slices.Concat(sharedFlags, []string{"workloads", "rates"}))
+	case o.shareGroupsOnly:
+		return o.applyTargetMode(given, "share-groups")
 	}
 	for _, name := range given {
+		if name == "rows" {
+			return errors.New("-rows needs -distance or -share-groups")
+		}
 		if slices.Contains(distanceFlags, name) {
 			return fmt.Errorf("-%s needs -distance", name)
 		}
 	}
 	return nil
+}
+
+func (o *options) applyTargetMode(given []string, mode string) error {
+	o.fixedRate.duration = cmp.Or(o.fixedRate.duration, targetRun)
+	if !slices.Contains(given, "systems") {
+		o.fixedRate.systems = targetSystems
+	}
+	if !slices.Contains(given, "mb") && !o.short {
+		o.bytes = targetBytes
+	}
+	if o.bytes < minTargetBytes {
+		return fmt.Errorf("-%s needs an -mb of at least %d", mode, minTargetBytes/1_000_000)
+	}
+	return allowOnly(given, mode, slices.Concat(sharedFlags, []string{"rows", "mb"}))
 }
 
 func allowOnly(given []string, mode string, allowed []string) error {

@@ -15,9 +15,12 @@ func optionsOf(t *testing.T, args string) (options, error) {
 	flags := flag.NewFlagSet("peers", flag.ContinueOnError)
 	flags.BoolVar(&o.distanceOnly, "distance", false, "")
 	flags.BoolVar(&o.highestRateOnly, "highest-rate", false, "")
+	flags.BoolVar(&o.shareGroupsOnly, "share-groups", false, "")
+	mb := flags.Int64("mb", 1000, "")
 	o.fixedRate.register(flags)
 	o.distance.register(flags)
 	require.NoError(t, flags.Parse(strings.Fields(args)))
+	o.bytes = *mb * 1e6
 	err := o.applyMode(flags)
 	return o, err
 }
@@ -33,9 +36,23 @@ func TestHighestRateHasItsOwnDefaults(t *testing.T) {
 	}
 }
 
+func TestTargetModesHaveTheirOwnDefaults(t *testing.T) {
+	for args, want := range map[string][]any{
+		"-share-groups": {"kafka,isr", int64(2000e6), 10 * time.Second},
+		"-share-groups -systems quorum -mb 100 -duration 1s": {"quorum", int64(100e6), time.Second},
+	} {
+		o, err := optionsOf(t, args)
+		require.NoError(t, err)
+		require.Equal(t, want, []any{o.fixedRate.systems, o.bytes, o.fixedRate.duration})
+	}
+}
+
 func TestFlagsOfAnotherModeAreRejected(t *testing.T) {
 	for args, want := range map[string]string{
-		"-rows latency":            "-rows needs -distance",
+		"-rows latency":            "-rows needs -distance or -share-groups",
+		"-producers 3":             "-producers needs -distance",
+		"-share-groups -svg a.svg": "-svg does not apply to -share-groups",
+		"-share-groups -mb 1":      "-share-groups needs an -mb of at least 32",
 		"-distance -rates 5":       "-rates does not apply to -distance",
 		"-distance -highest-rate":  "-highest-rate does not apply to -distance",
 		"-highest-rate -svg a.svg": "-svg does not apply to -highest-rate",

@@ -26,6 +26,11 @@ func writeBacklog(ctx context.Context, c cluster, topic string, s scenario) erro
 	if _, err := load.Produce(ctx, load.Target{Seeds: c.system.Seeds(), Topic: topic, Acks: -1}, int64(bytes)); err != nil {
 		return err
 	}
+	return eachSegment(c, topic, evict)
+}
+
+// eachSegment calls f for the segment files of every replica of a topic.
+func eachSegment(c cluster, topic string, f func(path string) error) error {
 	return filepath.WalkDir(c.dir, func(path string, _ fs.DirEntry, err error) error {
 		if errors.Is(err, fs.ErrNotExist) { // the brokers are running, and rename temporary files
 			return nil
@@ -33,8 +38,17 @@ func writeBacklog(ctx context.Context, c cluster, topic string, s scenario) erro
 		if err != nil || filepath.Ext(path) != ".log" || !strings.HasPrefix(filepath.Base(filepath.Dir(path)), topic+"-") {
 			return err
 		}
-		return evict(path)
+		return f(path)
 	})
+}
+
+// flushFile writes a file's dirty pages to the disk.
+func flushFile(path string) error {
+	f, err := os.Open(path)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Sync(), f.Close())
 }
 
 // evict flushes a file first, because dirty pages stay in the page cache.

@@ -35,8 +35,7 @@ type stream struct {
 
 // openStream returns a stream, which the caller closes. connect says how to reach the cluster.
 func openStream(topic string, codec kgo.CompressionCodec, connect ...kgo.Opt) (*stream, error) {
-	producer, err := kgo.NewClient(append(slices.Clip(connect), kgo.DefaultProduceTopic(topic), kgo.RequiredAcks(kgo.AllISRAcks()),
-		kgo.ProducerLinger(linger), kgo.ProducerBatchCompression(codec), kgo.MaxBufferedRecords(1<<16))...)
+	producer, err := newStreamProducer(topic, codec, connect...)
 	if err != nil {
 		return nil, err
 	}
@@ -46,6 +45,13 @@ func openStream(topic string, codec kgo.CompressionCodec, connect ...kgo.Opt) (*
 		return nil, err
 	}
 	return &stream{topic: topic, producer: producer, consumer: consumer, values: jsonLines(4 << 20)}, nil
+}
+
+// newStreamProducer returns the producer of a stream. opts override its defaults.
+func newStreamProducer(topic string, codec kgo.CompressionCodec, opts ...kgo.Opt) (*kgo.Client, error) {
+	defaults := []kgo.Opt{kgo.DefaultProduceTopic(topic), kgo.RequiredAcks(kgo.AllISRAcks()), kgo.ProducerLinger(linger),
+		kgo.ProducerBatchCompression(codec), kgo.MaxBufferedRecords(1 << 16)}
+	return kgo.NewClient(append(defaults, opts...)...)
 }
 
 func (s *stream) close() {
