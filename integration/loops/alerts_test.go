@@ -59,6 +59,7 @@ var alertScenarios = []struct {
 	{"wrong clock", (*alertRun).wrongClock},
 	{"limits", (*alertRun).limits},
 	{"tiered storage", (*alertRun).tieredStorage},
+	{"dead letters", (*alertRun).deadLetters},
 }
 
 // TestAlertsAndDashboards runs the shipped alert rules and dashboard queries in Prometheus.
@@ -95,6 +96,18 @@ func (r *alertRun) oneCluster() {
 	r.hostAndClientFaults()
 	r.nodeFailures()
 	r.lostMajority()
+}
+
+func (r *alertRun) deadLetters() {
+	r.c = e2e.Start(r.t, 1, harness.Options{})
+	r.prometheus.Scrape(mainJob, r.c.Cluster)
+	r.c.CreateTopic("jobs", 1)
+	r.c.CLIf("group set workers errors.deadletterqueue.topic.name=dlq.jobs").RequireExit(0)
+	r.c.Send("jobs", 0, "poison")
+	r.c.CLIf("consume jobs --share-group workers --acknowledge reject -n 1").RequireExit(0)
+	r.fires("DeadLettersBlocked")
+	r.c.CreateTopic("dlq.jobs", 1, deadLetterConfig)
+	e2e.AwaitEqual(r.t, nil, func() []string { return r.active("DeadLettersBlocked", "job") })
 }
 
 // fires waits until an alert fires with the given label names and values.

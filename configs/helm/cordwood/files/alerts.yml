@@ -299,6 +299,13 @@ groups:
           runbook_url: http://localhost:8081/docs.html?page=transaction-stuck
 
   # The aggregations keep these alerts firing when the controller moves. A silent copier explains a lag, so only that is reported.
+      - alert: CordwoodDeadLettersBlocked
+        expr: sum by (job, namespace, cluster) (cordwood_share_dead_letters_blocked_records) > 0
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "Records of {{ $labels.job }} that wait for a dead-letter topic: {{ $value }}."
+          runbook_url: http://localhost:8081/docs.html?page=share-groups#blocked-dead-letters
   - name: cordwood-mirrors
     rules:
       - alert: CordwoodMirrorSilent
