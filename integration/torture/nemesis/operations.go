@@ -177,6 +177,10 @@ func (d *decommission) Start(ctx context.Context, rng *rand.Rand) ([]int, string
 	if err != nil {
 		return ids, "", err
 	}
+	onEveryNode := func(p Partition) bool { return len(p.Replicas) >= len(d.s.c.Nodes()) && !p.Changing }
+	if slices.ContainsFunc(v.Partitions, onEveryNode) {
+		return nil, "", fmt.Errorf("%w: a partition has a replica on every node, so none can leave", ErrCannot)
+	}
 	op, err := d.newOperation(ctx, rng, client.OperationRequest{Kind: "decommission", Node: int32(id)})
 	if err != nil {
 		return ids, "", err

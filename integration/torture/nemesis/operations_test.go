@@ -4,6 +4,7 @@ import (
 	"context"
 	"testing"
 
+	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"cordwood/transport/client"
@@ -47,4 +48,12 @@ func TestOperationsLimitDamageToOneNode(t *testing.T) {
 	if err != nil || len(ids) != 1 {
 		t.Fatalf("reserved %v, %v", ids, err)
 	}
+}
+
+func TestDecommissionIsNotTriedIfAPartitionNeedsEveryNode(t *testing.T) {
+	f := newFake(t, 5, 1, 5)
+	ids, _, err := started(t, f, "decommission").Start(t.Context(), seeded(1))
+	require.ErrorIs(t, err, ErrCannot)
+	require.Empty(t, ids)
+	require.Zero(t, f.operation.ID)
 }
