@@ -4,6 +4,7 @@ import (
 	"cmp"
 	"errors"
 	"fmt"
+	"maps"
 	"math"
 	"regexp"
 	"slices"
@@ -208,7 +209,11 @@ func validInt(text string) int {
 
 // shareBrokerConfig returns the effective value of one of shareBrokerSettings.
 func (i *Image) shareBrokerConfig(name string) string {
-	if value, set := i.BrokerConfigs(NoNode)[name]; set {
+	return shareBrokerConfigOf(i.BrokerConfigs(NoNode), name)
+}
+
+func shareBrokerConfigOf(cluster map[string]string, name string) string {
+	if value, set := cluster[name]; set {
 		return value
 	}
 	s, _ := find(shareBrokerSettings, name)
@@ -231,6 +236,19 @@ func (i *Image) CheckShareBounds(name, value string) error {
 	if n := validInt(value); n < lowest || n > highest {
 		return fmt.Errorf("%w: %s is %d, and must be from %d to %d, unless the cluster's %s or %s is changed",
 			ErrInvalidConfig, name, n, lowest, highest, minName, maxName)
+	}
+	return nil
+}
+
+// CheckShareDefaults rejects cluster-wide broker configs in which the default of a group config is outside the bounds of that config.
+func CheckShareDefaults(cluster map[string]string) error {
+	for _, name := range slices.Sorted(maps.Keys(shareBounds)) {
+		defaultName, minName, maxName := "group."+name, boundName("min", name), boundName("max", name)
+		value := func(name string) int { return validInt(shareBrokerConfigOf(cluster, name)) }
+		if n, lowest, highest := value(defaultName), value(minName), value(maxName); n < lowest || n > highest {
+			return fmt.Errorf("%s would be %d, and must be from %s (%d) to %s (%d): change them together",
+				defaultName, n, minName, lowest, maxName, highest)
+		}
 	}
 	return nil
 }

@@ -33,6 +33,15 @@ func TestTheClusterBoundsShareSettings(t *testing.T) {
 	require.Equal(t, ShareGroupsLevel, NeedsLevel(setForCluster(SettingShareMaxSize, "10")))
 }
 
+func TestShareDefaultsStayWithinTheirBounds(t *testing.T) {
+	const value, lowest = "group.share.record.lock.duration.ms", "group.share.min.record.lock.duration.ms"
+	require.NoError(t, CheckShareDefaults(nil))
+	require.NoError(t, CheckShareDefaults(map[string]string{value: "500", lowest: "500"}))
+	require.ErrorContains(t, CheckShareDefaults(map[string]string{value: "500"}), lowest+" (15000)")
+	require.ErrorContains(t, CheckShareDefaults(map[string]string{lowest: "40000"}), value+" would be 30000")
+	require.Error(t, CheckShareDefaults(map[string]string{"group.share.max.delivery.count.limit": "4"}))
+}
+
 func TestShareResetDurations(t *testing.T) {
 	for text, want := range map[string]time.Duration{
 		"P2D": 48 * time.Hour, "PT0S": 0, "pt1h30m": 90 * time.Minute, "P1DT0.5S": 24*time.Hour + 500*time.Millisecond,

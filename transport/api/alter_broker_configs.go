@@ -38,6 +38,9 @@ func (h *Handlers) planNodeAlteration(img *metadata.Image, a *alteration) (metad
 	if err := h.checkCompactionLags(img, &change); err != nil {
 		return change, apiErrorf(kerr.InvalidRequest, "%s", err)
 	}
+	if err := metadata.CheckShareDefaults(metadata.Altered(img.BrokerConfigs(change.Broker), change.Set, change.Remove)); err != nil {
+		return change, apiErrorf(kerr.InvalidRequest, "%s", err)
+	}
 	return change, metadata.CheckLevel(img.Level(), change.NeedsLevel())
 }
 
