@@ -144,7 +144,7 @@ func configKeys(settings []metadata.Setting) cobra.CompletionFunc {
 
 func settingNames(settings []metadata.Setting) (names []string) {
 	for i := range settings {
-		if !settings[i].Unlisted {
+		if !settings[i].Unlisted || settings[i].Honoured {
 			names = append(names, settings[i].Name)
 		}
 	}

@@ -63,6 +63,10 @@ The main settings of share groups:
 				if err != nil {
 					return nil, err
 				}
+				inForce, err = c.WithOwnDefaults(ctx, inForce)
+				if err != nil {
+					return nil, err
+				}
 				return &groupSettingsView{apiVersion, group, inForce}, nil
 			})
 		}}, &groupSettingsView{})

@@ -62,6 +62,25 @@ func (c *Client) SetOnGroup(ctx context.Context, group string, set []Setting, re
 	return out, nil
 }
 
+// WithOwnDefaults adds the defaults of the share group configs that Kafka lacks to a result of SetOnGroup. DescribeConfigs has them only
+// where they are set.
+func (c *Client) WithOwnDefaults(ctx context.Context, settings []GroupSetting) ([]GroupSetting, error) {
+	if !slices.ContainsFunc(settings, GroupSetting.OfShareGroups) {
+		return settings, nil
+	}
+	if _, isCordwood, err := describeCluster(ctx, c.anyBroker()); err != nil || !isCordwood {
+		return settings, err
+	}
+	for _, s := range metadata.SettingsOfGroups() {
+		listed := slices.ContainsFunc(settings, func(other GroupSetting) bool { return other.Name == s.Name })
+		if s.Unlisted && metadata.IsShareSetting(s.Name) && !listed {
+			settings = append(settings, GroupSetting{Name: s.Name, Value: s.Default})
+		}
+	}
+	slices.SortFunc(settings, func(a, b GroupSetting) int { return strings.Compare(a.Name, b.Name) })
+	return settings, nil
+}
+
 // OfShareGroups reports whether the config applies to share groups.
 func (s GroupSetting) OfShareGroups() bool {
 	return strings.HasPrefix(s.Name, "share.") || strings.HasPrefix(s.Name, "errors.deadletterqueue.")
