@@ -128,6 +128,7 @@ func (s *Shard) resetSharePartition(group string, id record.PartitionID, offset 
 	p := &sharePartition{
 		ShareSnapshot: ShareSnapshot{StartOffset: offset, LossEpoch: partition.LossEpoch},
 		stateEpoch:    fence.stateEpoch, token: fence.token, writeEpoch: partition.LeaderEpoch, importEpoch: importEpoch, moved: s.now.Wall,
+		initialPartitions: s.initialPartitions(shares, id.Topic),
 	}
 	if old := shares[id]; old != nil {
 		p.leaderEpoch = old.leaderEpoch

@@ -1,6 +1,8 @@
 package group
 
 import (
+	"slices"
+
 	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -21,7 +23,7 @@ const (
 	MaxShareEpochs = 8
 )
 
-// Values of ShareRange.State, numbered as in Kafka. A leader may use further ones, which count as unfinished.
+// Values of ShareRange.State, numbered as in Kafka. A leader may use further ones, which count as archiving.
 const (
 	ShareAvailable    int8 = 0
 	ShareAcknowledged int8 = 2
@@ -94,6 +96,11 @@ func (s *ShareSnapshot) finished() (n int64) {
 	return n
 }
 
+// hasDeadLetters reports whether a record waits for the dead-letter topic.
+func (s *ShareSnapshot) hasDeadLetters() bool {
+	return slices.ContainsFunc(s.Ranges, func(r ShareRange) bool { return r.State == ShareArchiving || r.State > ShareArchived })
+}
+
 // valid reports whether a snapshot keeps its invariants and limits.
 func (s *ShareSnapshot) valid() bool {
 	if s.StartOffset < record.NoOffset || len(s.Ranges) > MaxShareRanges || len(s.Epochs) > MaxShareEpochs {
@@ -124,6 +131,12 @@ func NewShareReadRequest(group string, reads []ShareRead) *kmsg.ReadShareGroupSt
 		t.Partitions = append(t.Partitions, p)
 	}
 	return req
+}
+
+// NewDeadLetterQuery builds a ReadShareGroupState request without partitions. Its response is that to a peek at each of the group's
+// share-partitions with records that wait for their dead letters.
+func NewDeadLetterQuery(group string) *kmsg.ReadShareGroupStateRequest {
+	return NewShareReadRequest(group, nil)
 }
 
 // ShareReads is the inverse of NewShareReadRequest.

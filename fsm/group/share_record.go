@@ -113,13 +113,13 @@ func keyOfSharePartition(group string, id record.PartitionID) []byte {
 }
 
 // Buffer sizes for the fixed fields of a share-partition's record, and for a typical range.
-const sharePartitionBytes, shareRangeBytes = 80, 5
+const sharePartitionBytes, shareRangeBytes = 84, 5
 
 // saveSharePartition writes the whole state of a share-partition. Ranges are stored as differences, about four bytes each.
 func (s *Shard) saveSharePartition(group string, id record.PartitionID, p *sharePartition) {
 	b := kbin.AppendInt16(make([]byte, 0, sharePartitionBytes+shareRangeBytes*len(p.Ranges)), 0)
-	for _, epoch := range [...]int32{p.stateEpoch, p.leaderEpoch, p.writeEpoch, p.importEpoch} {
-		b = kbin.AppendInt32(b, epoch)
+	for _, n := range [...]int32{p.stateEpoch, p.leaderEpoch, p.writeEpoch, p.importEpoch, p.initialPartitions} {
+		b = kbin.AppendInt32(b, n)
 	}
 	for _, n := range [...]int64{p.token, p.sequence, p.moved, p.StartOffset} {
 		b = kbin.AppendInt64(b, n)
@@ -140,6 +140,7 @@ func decodeSharePartition(value []byte) (*sharePartition, error) {
 		return nil, fmt.Errorf("unsupported version %d", v)
 	}
 	p := &sharePartition{stateEpoch: r.Int32(), leaderEpoch: r.Int32(), writeEpoch: r.Int32(), importEpoch: r.Int32()}
+	p.initialPartitions = r.Int32()
 	p.token, p.sequence, p.moved, p.StartOffset = r.Int64(), r.Int64(), r.Int64(), r.Int64()
 	p.readEpochs(r)
 	next := p.StartOffset

@@ -31,6 +31,8 @@ type sharePartition struct {
 	sequence    int64 // of the last write with this token
 	importEpoch int32 // of the importer that set the start offset, until a client changes the state
 	moved       int64 // when the state was created or its start offset last changed; Unix milliseconds
+	// initialPartitions is how many partitions the topic had when the group first had state in it.
+	initialPartitions int32
 }
 
 // shareFence is the last token and state epoch that a shard issued. It has a record of its own, which outlives all groups, so that neither
@@ -60,6 +62,9 @@ func (s *Shard) sharePartitions(group string) map[record.PartitionID]*shareParti
 // readShareState handles ReadShareGroupState.
 func (s *Shard) readShareState(q *RequestContext, req *kmsg.ReadShareGroupStateRequest) {
 	shares := s.sharePartitions(req.GroupID)
+	if len(req.Topics) == 0 {
+		req = peekAtDeadLetters(req, shares)
+	}
 	var fence shareFence // one for the whole request
 	s.respond(q.Ticket, shareReadResponse(req, func(r ShareRead) ShareReadResult {
 		p := shares[r.ID]
@@ -79,14 +84,54 @@ func (s *Shard) readShareState(q *RequestContext, req *kmsg.ReadShareGroupStateR
 			fence = s.nextShareFence()
 		}
 		if p == nil {
-			p = &sharePartition{stateEpoch: fence.stateEpoch, writeEpoch: record.NoEpoch, moved: s.now.Wall}
-			p.StartOffset = record.NoOffset
+			p = s.newSharePartition(shares, r.ID, fence)
 			shares[r.ID] = p
 		}
 		p.leaderEpoch, p.token, p.sequence = r.LeaderEpoch, fence.token, 0
 		s.saveSharePartition(req.GroupID, r.ID, p)
 		return ShareReadResult{Token: p.token, StateEpoch: p.stateEpoch, WriteEpoch: p.writeEpoch, ShareSnapshot: p.ShareSnapshot}
 	}))
+}
+
+// peekAtDeadLetters returns the request that a NewDeadLetterQuery stands for.
+func peekAtDeadLetters(
+	query *kmsg.ReadShareGroupStateRequest, shares map[record.PartitionID]*sharePartition,
+) *kmsg.ReadShareGroupStateRequest {
+	var peeks []ShareRead
+	for id, p := range shares {
+		if p.hasDeadLetters() {
+			peeks = append(peeks, ShareRead{ID: id, Peek: true})
+		}
+	}
+	slices.SortFunc(peeks, func(a, b ShareRead) int { return comparePartitions(a.ID, b.ID) })
+	req := NewShareReadRequest(query.GroupID, peeks)
+	req.Version = query.Version
+	return req
+}
+
+// newSharePartition returns the state of a partition that the group reads for the first time. Its leader applies share.auto.offset.reset,
+// unless the partition was added to a topic that the group already read. Then all its records are new to the group, and latest would skip
+// those that were produced before a member learned of it.
+func (s *Shard) newSharePartition(shares map[record.PartitionID]*sharePartition, id record.PartitionID, fence shareFence) *sharePartition {
+	p := &sharePartition{
+		ShareSnapshot: ShareSnapshot{StartOffset: record.NoOffset},
+		stateEpoch:    fence.stateEpoch, writeEpoch: record.NoEpoch, moved: s.now.Wall, initialPartitions: s.initialPartitions(shares, id.Topic),
+	}
+	if id.Partition >= p.initialPartitions {
+		p.StartOffset, p.LossEpoch = 0, s.now.Image.Partition(id).LossEpoch
+	}
+	return p
+}
+
+// initialPartitions returns the value of that field for new state in a topic, which must exist.
+func (s *Shard) initialPartitions(shares map[record.PartitionID]*sharePartition, topic record.TopicID) int32 {
+	count := int32(len(s.now.Image.TopicByID(topic).Partitions))
+	for n := range count {
+		if p := shares[record.PartitionID{Topic: topic, Partition: n}]; p != nil {
+			return p.initialPartitions
+		}
+	}
+	return count
 }
 
 // writeShareState handles WriteShareGroupState. It never creates state.

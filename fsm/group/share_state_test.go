@@ -286,3 +286,38 @@ func FuzzShareStateField(f *testing.F) {
 		require.True(t, result.valid())
 	})
 }
+
+func TestPartitionAddedToASharedTopicStartsAtItsFirstRecord(t *testing.T) {
+	w := newWorld(t)
+	topic := w.topic("t", 2)
+	startOf := func(n int32) int64 {
+		return w.readShare(ShareRead{ID: record.PartitionID{Topic: topic, Partition: n}}).StartOffset
+	}
+	require.Zero(t, w.resetShare(5))
+	w.apply(&metadata.CreatePartitions{Topics: []metadata.MorePartitions{{Topic: topic, First: 2, Assignment: [][]int32{{1}, {2}}}}})
+	w.restart()
+	require.Equal(t, []int64{0, record.NoOffset, 0}, []int64{startOf(3), startOf(1), startOf(2)})
+
+	w.deleteShareOffsets()
+	require.EqualValues(t, record.NoOffset, startOf(3), "the topic is new to the group again")
+}
+
+func TestDeadLetterQueryListsTheWaitingSharePartitions(t *testing.T) {
+	w := newWorld(t)
+	topic := w.topic("t", 4)
+	w.shareBeat("a", 0, "t")
+	for n, state := range []int8{ShareAvailable, ShareArchiving, ShareArchived, ShareArchived + 1} {
+		read := w.readShare(ShareRead{ID: record.PartitionID{Topic: topic, Partition: int32(n)}})
+		require.Nil(t, w.writeShare(read, 0, 1, ShareSnapshot{Ranges: []ShareRange{{1, 2, state, 1}}}))
+	}
+	waiting := func(group string) (partitions []int32) {
+		for _, r := range ShareReadResults(response[*kmsg.ReadShareGroupStateResponse](w, w.send(NewDeadLetterQuery(group)))) {
+			partitions = append(partitions, r.ID.Partition)
+		}
+		return partitions
+	}
+	written := len(w.log)
+	require.Equal(t, []int32{1, 3}, waiting("g"))
+	require.Empty(t, waiting("unknown"))
+	require.Len(t, w.log, written)
+}
