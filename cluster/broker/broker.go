@@ -267,6 +267,7 @@ func (b *Broker) join(starting, running context.Context) error {
 	b.loops.Go(func() { b.newTxnLogs().resolveLoop(running) })
 	b.loops.Go(func() { b.logLimits(running) })
 	b.loops.Go(func() { b.runTier(running) })
+	b.loops.Go(func() { b.shares.ResumeDeadLetters(running) })
 	b.loops.Go(func() { b.handlers.WatchBrokers(running) })
 	b.loops.Go(func() { b.expiry.run(running) })
 	b.loops.Go(func() { b.prober.run(running) })

@@ -9,7 +9,7 @@ import (
 	"cordwood/cluster/internal/share"
 )
 
-// openShares makes the partition leaders' side of share groups. It calls the handlers only after they have passed it a request.
+// openShares makes the partition leaders' side of share groups. It calls the handlers only once the node has joined.
 func (b *Broker) openShares() {
 	b.shares = share.New(share.Options{
 		NodeID: b.cfg.Node.ID, Image: b.controller.Image, Replicas: b.replicas, Wall: b.wall, Send: b.sendDeadLetters,

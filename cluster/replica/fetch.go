@@ -44,10 +44,8 @@ func (c *consumerFetch) Wait(ctx context.Context) partition.FetchResult {
 	if !c.begin() {
 		c.await(ctx)
 	}
-	if !c.req.Uncounted {
-		c.m.counts.read.Add(c.bytes)
-		c.countByTopic()
-	}
+	c.m.counts.read.Add(c.bytes)
+	c.countByTopic()
 	if c.req.Rack != "" {
 		c.m.countFollowerReads(c.results)
 	}

@@ -2,6 +2,7 @@ package replica
 
 import (
 	"cordwood/cluster/loop"
+	"cordwood/fsm/partition"
 	"cordwood/logstore/record"
 )
 
@@ -17,7 +18,29 @@ func (m *Manager) Watch(id record.PartitionID, w loop.Waker) (version func() uin
 	return p.version.Load, func() { p.unpark(w) }, nil
 }
 
-// CountRead adds the part of an Uncounted fetch that was sent to a consumer to the metrics.
+// TryFetch is a consumer's Fetch that never waits, and is not counted in the metrics. A partition whose records are only in the object
+// store has an empty result until their download ends, which wakes downloaded.
+func (m *Manager) TryFetch(req *partition.FetchRequest, downloaded loop.Waker) []partition.FetchPartitionResult {
+	c := consumerFetch{m: m, req: req, remote: remoteWait{wake: downloaded}}
+	c.begin()
+	return c.results
+}
+
+// LocalEpochEnd is EpochEnd without the object store. The result is undefined (-1) for an epoch that has ended below the local log.
+func (m *Manager) LocalEpochEnd(id record.PartitionID, currentLeaderEpoch, requested int32) (partition.EpochEnd, error) {
+	p := m.find(id)
+	if p == nil {
+		_, _, err := m.notHosted(id)
+		return partition.EpochEnd{}, err
+	}
+	if _, v := p.offsetView(currentLeaderEpoch); v.err != nil {
+		return partition.EpochEnd{}, v.err
+	}
+	epoch, end := p.log.EpochEnd(requested)
+	return partition.EpochEnd{Epoch: epoch, End: end}, nil
+}
+
+// CountRead adds the part of a TryFetch that was sent to a consumer to the metrics.
 func (m *Manager) CountRead(id record.PartitionID, bytes, records int64) {
 	m.counts.read.Add(bytes)
 	if p := m.find(id); p != nil {

@@ -86,9 +86,6 @@ type FetchRequest struct {
 	// Legacy marks a consumer's Fetch v10 or below, whose client may not know control batches.
 	Legacy bool
 
-	// Uncounted keeps the result out of the traffic metrics, for a caller that sends only a part of it.
-	Uncounted bool
-
 	// Rack is a consumer's client.rack, and Listener the listener that it is connected to. Together they select a read replica (KIP-392).
 	Rack, Listener string
 

@@ -22,7 +22,8 @@ type Log interface {
 	HighWatermark() (int64, error)
 	// InitialOffset resolves share.auto.offset.reset.
 	InitialOffset(metadata.ShareSettings) (int64, error)
-	// EpochEnd answers as OffsetForLeaderEpoch does.
+	// EpochEnd answers as OffsetForLeaderEpoch does. Unless the partition has lost data since the state was stored, it may return -1 for
+	// all epochs before some old one.
 	EpochEnd(epoch int32) (partition.EpochEnd, error)
 }
 

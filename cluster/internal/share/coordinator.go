@@ -23,6 +23,8 @@ const (
 	// writeTimeout is how long a write is retried before its share-partitions are dropped. It is longer than commitTimeout, because an
 	// acknowledgement that takes effect late still saves a redelivery.
 	writeTimeout = 30 * time.Second
+	// recheckInterval is how often a leader asks the coordinator for what nothing else would tell it: resets, and waiting dead letters.
+	recheckInterval = 10 * time.Second
 )
 
 // queue holds the share-partitions that need a read or a write. One request of each kind is in flight per group, and carries all that
@@ -97,6 +99,25 @@ func call[Response kmsg.Response, Result any](g *shareGroup, req kmsg.Request, n
 	return all, nil
 }
 
+// recheckStates asks whether the loaded share-partitions have been reset or deleted. Usually the next write or session finds that out.
+// But a member that was removed from the group may rejoin with its old session, and an idle share-partition writes nothing. It takes the
+// group's mutex itself.
+func (g *shareGroup) recheckStates() {
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	for _, p := range g.partitions {
+		if p.usable() {
+			p.requestRead()
+		}
+	}
+}
+
+// requestRead loads p or, if it is loaded, checks that its state is still current.
+func (p *sharePartition) requestRead() {
+	p.checksWanted++
+	p.g.reads.add(p)
+}
+
 // stateRead is a read in flight.
 type stateRead struct {
 	p      *sharePartition
@@ -143,7 +164,9 @@ func (r stateRead) finish(stored group.ShareReadResult, read group.ShareRead) (r
 		g.mu.Lock()
 		settings := p.settings()
 		g.mu.Unlock()
-		loaded, err = share.Load(stored, p.leader, p.log(g.m.open), settings)
+		log := p.log(g.m.open)
+		log.remoteEpochs = stored.StartOffset >= 0 && stored.LossEpoch < p.leader.LossEpoch
+		loaded, err = share.Load(stored, p.leader, log, settings)
 	}
 
 	g.mu.Lock()

@@ -99,43 +99,19 @@ func (w *letterWriter) write(waiting []share.DeadLetters) (err error) {
 	return cmp.Or(w.flush(), w.refused)
 }
 
-// addFromLog makes the letters for the batch that holds the first waiting offset, and returns the runs that are left. It reads the log
-// even if letters have no copy, because an offset may be a marker, or compaction may have removed its record.
+// addFromLog makes the letters up to the end of the batch that holds the first waiting offset, and returns the runs that are left. It
+// reads the log even if letters have no copy, because an offset may be a transaction marker, which gets no letter. A record that retention
+// or compaction has removed gets one without a copy.
 func (w *letterWriter) addFromLog(waiting []share.DeadLetters) ([]share.DeadLetters, error) {
-	log := w.p.log(w.ctx)
-	first := waiting[0].First
-	read := log.read(readPlan{first: first})
-	defer release(read.Spans)
-
-	var end int64
-	var originals map[int64]record.NewRecord
-	exists := func(int64) bool { return true }
-	switch {
-	case errors.Is(read.Err, record.ErrOffsetOutOfRange): // retention has deleted the records, so their letters have no copy
-		var err error
-		if end, err = log.StartOffset(); err != nil || end <= first {
-			return nil, cmp.Or(err, read.Err)
-		}
-	case read.Err != nil:
-		return nil, read.Err
-	case len(read.Spans) == 0:
-		return nil, fmt.Errorf("offset %d cannot be read yet", first)
-	default:
-		var err error
-		if originals, end, err = w.readBatch(read.Spans[0], waiting); err != nil {
-			return nil, fmt.Errorf("failed to read offset %d: %w", first, err)
-		}
-		exists = func(offset int64) bool {
-			_, found := originals[offset]
-			return found
-		}
+	source, err := w.readSource(waiting)
+	if err != nil {
+		return nil, fmt.Errorf("failed to read offset %d: %w", waiting[0].First, err)
 	}
-
-	for len(waiting) > 0 && waiting[0].First < end {
+	for len(waiting) > 0 && waiting[0].First < source.end {
 		run := &waiting[0]
-		if !exists(run.First) {
+		if run.First == source.marker {
 			w.archive(run.First, run.First+1)
-		} else if err := w.add(*run, originals[run.First]); err != nil {
+		} else if err := w.add(*run, source.copies[run.First]); err != nil {
 			return nil, err
 		}
 		run.First++
@@ -146,35 +122,82 @@ func (w *letterWriter) addFromLog(waiting []share.DeadLetters) ([]share.DeadLett
 	return waiting, nil
 }
 
-// readBatch returns the waiting records in the first batch of a span, with key and value if letters have a copy, and the batch's end.
-func (w *letterWriter) readBatch(span record.Span, waiting []share.DeadLetters) (map[int64]record.NewRecord, int64, error) {
+// letterSource is what the log has of the waiting offsets below end.
+type letterSource struct {
+	end    int64
+	marker int64                      // the offset of a transaction marker, or record.NoOffset
+	copies map[int64]record.NewRecord // keys and values, if letters have them
+}
+
+// readSource reads the batch that holds the first waiting offset, or else the next one.
+func (w *letterWriter) readSource(waiting []share.DeadLetters) (letterSource, error) {
+	first := waiting[0].First
+	read := w.read(first)
+	defer release(read.Spans)
+	switch {
+	case errors.Is(read.Err, record.ErrOffsetOutOfRange):
+		logStart, err := w.p.log(w.ctx).StartOffset()
+		if err != nil || logStart <= first {
+			return letterSource{}, cmp.Or(err, read.Err)
+		}
+		return letterSource{end: logStart, marker: record.NoOffset}, nil
+	case read.Err != nil:
+		return letterSource{}, read.Err
+	case len(read.Spans) == 0:
+		return letterSource{}, errors.New("it is not committed, or the object store is slow")
+	}
+	return w.parseBatch(read.Spans[0], waiting)
+}
+
+// read returns the batch that holds an offset, or the next one. It waits up to deadLetterTimeout for a download.
+func (w *letterWriter) read(offset int64) partition.FetchPartitionResult {
+	ctx, cancel := context.WithTimeout(w.ctx, deadLetterTimeout)
+	defer cancel()
+	downloaded := loop.NewWaker()
+	for {
+		read := w.p.read(readPlan{first: offset}, downloaded)
+		if read.Err != nil || len(read.Spans) > 0 || ctx.Err() != nil {
+			return read
+		}
+		select {
+		case <-downloaded:
+		case <-time.After(rereadInterval):
+		case <-ctx.Done():
+		}
+	}
+}
+
+// parseBatch describes the first batch of a span.
+func (w *letterWriter) parseBatch(span record.Span, waiting []share.DeadLetters) (letterSource, error) {
 	scanner := record.Scan(span.Src, span.Off, span.Off+span.Len)
 	if !scanner.Next() {
-		return nil, 0, cmp.Or(scanner.Err(), record.ErrShortBatch)
+		return letterSource{}, cmp.Or(scanner.Err(), record.ErrShortBatch)
 	}
 	h, err := record.ParseHeader(scanner.Batch())
-	if err != nil || h.IsControl() {
-		return nil, h.EndOffset(), err
+	if err != nil {
+		return letterSource{}, err
+	}
+	source := letterSource{end: h.EndOffset(), marker: record.NoOffset, copies: map[int64]record.NewRecord{}}
+	if h.IsControl() && h.IsTransactional() {
+		source.marker = h.BaseOffset
+	}
+	if h.IsControl() || !w.settings.DeadLetterCopy {
+		return source, nil
 	}
 	var reader record.RecordReader
 	if err := reader.Reset(&h, scanner.Batch()); err != nil {
-		return nil, 0, err
+		return letterSource{}, err
 	}
-	originals := map[int64]record.NewRecord{}
 	for reader.Next() {
 		r := &reader.Record
 		for len(waiting) > 0 && waiting[0].End <= r.Offset {
 			waiting = waiting[1:]
 		}
-		switch {
-		case len(waiting) == 0 || r.Offset < waiting[0].First:
-		case w.settings.DeadLetterCopy:
-			originals[r.Offset] = record.NewRecord{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}
-		default:
-			originals[r.Offset] = record.NewRecord{}
+		if len(waiting) > 0 && r.Offset >= waiting[0].First {
+			source.copies[r.Offset] = record.NewRecord{Key: bytes.Clone(r.Key), Value: bytes.Clone(r.Value)}
 		}
 	}
-	return originals, h.EndOffset(), reader.Err()
+	return source, reader.Err()
 }
 
 // add makes the letter for the first offset of run, with Kafka's headers (KIP-1191).

@@ -9,6 +9,7 @@
 //	group.go         what a group has on this node; waking the fetches that wait
 //	coordinator.go   ReadShareGroupState and WriteShareGroupState
 //	dead_letters.go  the dead-letter topic
+//	resume.go        finding the dead letters that an earlier leader has left
 //
 // One mutex per group guards its sessions and share-partitions. It is never held over I/O, so several fetches may read the same
 // batches; each then acquires what is still available. Manager.mu is taken before it, and the replica's Partition.mu after it.

@@ -17,6 +17,7 @@ const minBytesPoll = 20 * time.Millisecond
 
 // prepareFetch authorizes and attaches the session's partitions. The caller holds the group's mutex.
 func (r *request) prepareFetch(req *share.Request, allowed *authorizer) {
+	r.failedBefore, r.session.failed = r.session.failed, nil
 	for _, e := range r.session.entries {
 		if req.Epoch == share.OpenEpoch {
 			r.result(e.id)
@@ -35,25 +36,39 @@ func (r *request) prepareFetch(req *share.Request, allowed *authorizer) {
 	}
 }
 
+// failFetch adds a partition's error to the response. The caller holds the group's mutex.
+//
+// Only a new error ends the wait. Clients may leave a partition in the session of its former leader, and would otherwise fetch without
+// pause for as long as the other partitions are idle.
 func (r *request) failFetch(id record.PartitionID, err error) {
 	if errors.Is(err, partition.ErrFencedLeaderEpoch) || errors.Is(err, partition.ErrUnknownLeaderEpoch) {
 		err = partition.ErrNotLeader // the epoch was this node's, not the client's
 	}
 	r.result(id).FetchErr = err
-	r.fetchFailed = true
+	r.failures++
+	r.newFailure = r.newFailure || !r.failedBefore[id]
+	if r.session.failed == nil {
+		r.session.failed = map[record.PartitionID]bool{}
+	}
+	r.session.failed[id] = true
+}
+
+// hasFailed reports whether the response has a fetch error for a partition. It must not get records too: clients would discard them.
+func (r *request) hasFailed(id record.PartitionID) bool {
+	return r.failures > 0 && r.results[id] != nil && r.results[id].FetchErr != nil
 }
 
 // superseded reports whether the session has ended or has had a later request. The caller holds the group's mutex.
 func (r *request) superseded() bool { return r.session.closed || r.session.epoch != r.epoch }
 
-// awaitRecords returns when it has acquired records, a partition has failed, or MaxWait has passed.
+// awaitRecords returns when it has acquired records, a partition has begun to fail, or MaxWait has passed.
 func (r *request) awaitRecords(ctx context.Context) {
 	defer r.leave()
 	timeout := time.NewTimer(time.Until(r.deadline))
 	defer timeout.Stop()
 	for ctx.Err() == nil {
-		ready, superseded := r.poll()
-		due := superseded || r.fetchFailed || !time.Now().Before(r.deadline)
+		ready, urgent := r.poll()
+		due := urgent || !time.Now().Before(r.deadline)
 		switch {
 		case len(ready) == 0 && due:
 			return
@@ -63,7 +78,7 @@ func (r *request) awaitRecords(ctx context.Context) {
 			case <-timeout.C:
 			case <-ctx.Done():
 			}
-		case !due && !r.hasMinBytes(ctx, ready):
+		case !due && !r.hasMinBytes(ready):
 			r.leave()
 			loop.Sleep(ctx, min(minBytesPoll, time.Until(r.deadline)))
 		default:
@@ -75,8 +90,9 @@ func (r *request) awaitRecords(ctx context.Context) {
 	}
 }
 
-// poll returns the share-partitions that may have records, in the order to read them. If there is none, r is now a waiter.
-func (r *request) poll() (ready []*sharePartition, superseded bool) {
+// poll returns the share-partitions that may have records, in the order to read them. If there is none, r is now a waiter. urgent
+// means that the response must not wait for MaxWait.
+func (r *request) poll() (ready []*sharePartition, urgent bool) {
 	g, s := r.g, r.session
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -87,8 +103,8 @@ func (r *request) poll() (ready []*sharePartition, superseded bool) {
 	s.next %= len(s.entries)
 	for i := range s.entries {
 		e := s.entries[(s.next+i)%len(s.entries)]
-		if e.p == nil {
-			continue // its error is in the response
+		if r.hasFailed(e.id) {
+			continue
 		}
 		if err := e.attach(g); err != nil {
 			r.failFetch(e.id, err)
@@ -99,7 +115,7 @@ func (r *request) poll() (ready []*sharePartition, superseded bool) {
 	if len(ready) == 0 {
 		g.waiters = append(g.waiters, r)
 	}
-	return ready, false
+	return ready, r.newFailure || r.failures == len(s.entries)
 }
 
 func (r *request) stopWaiting() {
@@ -127,8 +143,9 @@ func (r *request) leave() {
 	}
 }
 
-// hasMinBytes reports whether the log has MinBytes from the first deliverable offsets on, or enough records to fill the response.
-func (r *request) hasMinBytes(ctx context.Context, ready []*sharePartition) bool {
+// hasMinBytes reports whether the log has MinBytes from the first deliverable offsets on, or waiting would not enlarge the response: there
+// are enough records to fill it, or a read has stopped at the end of a segment or object.
+func (r *request) hasMinBytes(ready []*sharePartition) bool {
 	if r.fetch.MinBytes <= 1 {
 		return true
 	}
@@ -139,13 +156,16 @@ func (r *request) hasMinBytes(ctx context.Context, ready []*sharePartition) bool
 			continue
 		}
 		plan.maxBytes = r.fetch.MinBytes
-		read := p.log(ctx).read(plan)
-		for _, s := range read.Spans {
-			bytes += s.Len
-		}
+		read := p.read(plan, nil)
+		bound := plan.bound(&read)
+		batches, err := listBatches(&read, bound)
 		release(read.Spans)
-		offsets += max(0, plan.bound(&read)-plan.first)
-		if read.Err != nil || bytes >= int64(r.fetch.MinBytes) || offsets >= int64(r.fetch.MaxRecords) {
+		for _, b := range batches {
+			bytes += b.size
+		}
+		offsets += max(0, bound-plan.first)
+		stoppedEarly := len(batches) > 0 && batches[len(batches)-1].End < bound
+		if read.Err != nil || err != nil || stoppedEarly || bytes >= int64(r.fetch.MinBytes) || offsets >= int64(r.fetch.MaxRecords) {
 			return true
 		}
 	}
@@ -160,7 +180,9 @@ func (r *request) collect(ctx context.Context, ready []*sharePartition) {
 			return
 		}
 		if err := r.acquireFrom(ctx, p); err != nil {
+			r.g.mu.Lock()
 			r.failFetch(p.id, err)
+			r.g.mu.Unlock()
 		}
 	}
 }
@@ -184,10 +206,9 @@ func (r *request) acquireFrom(ctx context.Context, p *sharePartition) error {
 	if !ok {
 		return nil
 	}
-	log := p.log(ctx)
-	read := log.read(plan)
+	read := p.read(plan, p.downloaded)
 	if errors.Is(read.Err, record.ErrOffsetOutOfRange) {
-		return p.outOfRange(log, plan)
+		return p.outOfRange(p.log(ctx), plan)
 	}
 	if read.Err != nil {
 		return read.Err
@@ -233,7 +254,7 @@ func (r *request) acquire(p *sharePartition, plan readPlan, read *partition.Fetc
 	if len(batches) == 0 {
 		p.drained = position{plan.first, plan.version}
 		if plan.first < plan.bound(read) {
-			p.readAgainSoon()
+			p.rereadSoon()
 		}
 		return nil
 	}
@@ -263,15 +284,23 @@ func (p *sharePartition) outOfRange(log replicaLog, plan readPlan) error {
 	return nil
 }
 
-// rereadInterval is how soon a read is repeated that returned nothing although there are records, as from a slow remote store.
+// rereadInterval is how soon a read that waits for a download is repeated at the latest. The cache wakes nobody while its queue is full.
 const rereadInterval = 250 * time.Millisecond
 
-// readAgainSoon undoes p.drained after rereadInterval.
-func (p *sharePartition) readAgainSoon() {
-	time.AfterFunc(rereadInterval, func() {
+// rereadSoon undoes p.drained when a download ends.
+func (p *sharePartition) rereadSoon() {
+	if p.rereading {
+		return
+	}
+	p.rereading = true
+	p.g.m.tasks.Go(func() {
+		select {
+		case <-p.downloaded:
+		case <-time.After(rereadInterval):
+		}
 		p.g.mu.Lock()
 		defer p.g.mu.Unlock()
-		p.drained = nowhere
+		p.rereading, p.drained = false, nowhere
 		p.g.offer(p)
 	})
 }

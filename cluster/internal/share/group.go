@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 	"sync"
+	"time"
 
 	"cordwood/cluster/loop"
 	"cordwood/fsm/metadata"
@@ -45,9 +46,13 @@ func newGroup(m *Manager, name string) *shareGroup {
 
 // run wakes fetches when records arrive, until the group is empty or the manager closes. It takes mu itself.
 func (g *shareGroup) run() {
+	recheck := time.NewTicker(recheckInterval)
+	defer recheck.Stop()
 	for {
 		select {
 		case <-g.woken:
+		case <-recheck.C:
+			g.recheckStates()
 		case <-g.m.open.Done():
 			g.shutDown()
 			return
@@ -118,7 +123,7 @@ func (g *shareGroup) offer(p *sharePartition) {
 	}
 	i := slices.IndexFunc(g.waiters, func(r *request) bool {
 		entry := r.session.byID[p.id]
-		return entry != nil && entry.p == p && entry.verified()
+		return entry != nil && entry.p == p && entry.verified() && !r.hasFailed(p.id)
 	})
 	if i >= 0 {
 		g.waiters[i].woken.Wake()

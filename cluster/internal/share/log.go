@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"slices"
 
+	"cordwood/cluster/loop"
 	"cordwood/fsm/metadata"
 	"cordwood/fsm/partition"
 	"cordwood/fsm/share"
@@ -17,9 +18,11 @@ import (
 type replicaLog struct {
 	ctx context.Context
 	p   *sharePartition // only its fixed fields
+	// remoteEpochs lets EpochEnd use the object store. Only a rewind needs that, and a group at the end of the log must not depend on it.
+	remoteEpochs bool
 }
 
-func (p *sharePartition) log(ctx context.Context) replicaLog { return replicaLog{ctx, p} }
+func (p *sharePartition) log(ctx context.Context) replicaLog { return replicaLog{ctx: ctx, p: p} }
 
 func (l replicaLog) listOffset(timestamp int64, settings metadata.ShareSettings) (int64, error) {
 	result := l.p.g.m.opt.Replicas.ListOffsets(l.ctx, partition.ListOffsetsQuery{
@@ -58,7 +61,10 @@ func (l replicaLog) InitialOffset(settings metadata.ShareSettings) (int64, error
 
 // EpochEnd implements share.Log.
 func (l replicaLog) EpochEnd(epoch int32) (partition.EpochEnd, error) {
-	return l.p.g.m.opt.Replicas.EpochEnd(l.p.id, l.p.leader.LeaderEpoch, epoch)
+	if l.remoteEpochs {
+		return l.p.g.m.opt.Replicas.EpochEnd(l.p.id, l.p.leader.LeaderEpoch, epoch)
+	}
+	return l.p.g.m.opt.Replicas.LocalEpochEnd(l.p.id, l.p.leader.LeaderEpoch, epoch)
 }
 
 // readPlan describes a read for the offsets [first, end).
@@ -77,17 +83,16 @@ func (plan readPlan) bound(read *partition.FetchPartitionResult) int64 {
 	return read.HighWatermark
 }
 
-// read returns at least one batch if there is any. The caller releases the spans.
-func (l replicaLog) read(plan readPlan) partition.FetchPartitionResult {
+// read returns at least one batch if there is any, unless it has to be downloaded first: then the end of the download wakes downloaded. So
+// a slow object store delays no other partition of a fetch. The caller releases the spans.
+func (p *sharePartition) read(plan readPlan, downloaded loop.Waker) partition.FetchPartitionResult {
 	maxBytes := max(1, plan.maxBytes)
-	result := l.p.g.m.opt.Replicas.Fetch(l.ctx, &partition.FetchRequest{
-		ReplicaID: -1, BrokerEpoch: -1, MaxBytes: maxBytes, Committed: plan.committed, Uncounted: true,
+	return p.g.m.opt.Replicas.TryFetch(&partition.FetchRequest{
+		ReplicaID: -1, BrokerEpoch: -1, MaxBytes: maxBytes, Committed: plan.committed,
 		Partitions: []partition.FetchPartition{{
-			ID: l.p.id, FetchOffset: plan.first, LastFetchedEpoch: record.NoEpoch, CurrentLeaderEpoch: l.p.leader.LeaderEpoch,
-			MaxBytes: maxBytes,
+			ID: p.id, FetchOffset: plan.first, LastFetchedEpoch: record.NoEpoch, CurrentLeaderEpoch: p.leader.LeaderEpoch, MaxBytes: maxBytes,
 		}},
-	}).Wait(l.ctx)
-	return result.Answers[0]
+	}, downloaded)[0]
 }
 
 func release(spans []record.Span) {

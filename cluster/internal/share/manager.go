@@ -21,9 +21,12 @@ import (
 
 // Replicas is this node's replica manager.
 type Replicas interface {
-	Fetch(ctx context.Context, req *partition.FetchRequest) partition.PendingFetch
+	// TryFetch does not wait. Records that are only in the object store are missing until their download wakes downloaded.
+	TryFetch(req *partition.FetchRequest, downloaded loop.Waker) []partition.FetchPartitionResult
 	ListOffsets(ctx context.Context, q partition.ListOffsetsQuery) partition.ListOffsetsResult
 	EpochEnd(id record.PartitionID, currentLeaderEpoch, requested int32) (partition.EpochEnd, error)
+	// LocalEpochEnd is EpochEnd, but has the result -1 where that would need the object store.
+	LocalEpochEnd(id record.PartitionID, currentLeaderEpoch, requested int32) (partition.EpochEnd, error)
 	// Watch raises version and wakes w whenever a fetch may have a new result, until stop is called. It does not block.
 	Watch(id record.PartitionID, w loop.Waker) (version func() uint64, stop func(), err error)
 	// CountRead adds what was sent to a consumer to the traffic metrics.

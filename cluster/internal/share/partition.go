@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"time"
 
+	"cordwood/cluster/loop"
 	"cordwood/fsm/metadata"
 	"cordwood/fsm/share"
 	"cordwood/logstore/record"
@@ -20,13 +21,14 @@ type sharePartition struct {
 	leader       *metadata.Partition // when it was created
 	version      func() uint64       // of the replica; see Replicas.Watch
 	stopWatching func()
+	downloaded   loop.Waker // by the object store, for the reads of fetches
 
 	state    *share.Partition // nil until it is loaded
 	err      error            // why it was dropped; nil while it is in use
 	sessions int              // that refer to it
 
-	// checksWanted counts the sessions that have added it, and checksDone how many had done so before the last successful read from the
-	// coordinator began. So a session that was added after a reset gets nothing from the state before it.
+	// checksWanted counts the calls of requestRead, and checksDone those before the last successful read from the coordinator began. Each
+	// session that adds it makes one, so a session that was added after a reset gets nothing from the state before it.
 	checksWanted, checksDone int64
 
 	committed          chan struct{} // closed by the next commit or by drop; nil if nobody waits
@@ -36,6 +38,7 @@ type sharePartition struct {
 	timerDue time.Time // zero if the timer is not running
 
 	drained        position // where a read would find nothing
+	rereading      bool     // rereadSoon is waiting
 	bytesPerOffset int64    // of the last read; 0 before the first
 	lastFinished   time.Time
 
@@ -62,7 +65,7 @@ func (g *shareGroup) partition(id record.PartitionID) (*sharePartition, error) {
 	}
 	p := &sharePartition{
 		g: g, id: id, topic: g.image.TopicByID(id.Topic).Name, leader: g.image.Partition(id), version: version, stopWatching: stop,
-		drained: nowhere, lastFinished: time.Now(),
+		downloaded: loop.NewWaker(), drained: nowhere, lastFinished: time.Now(),
 	}
 	g.partitions[id] = p
 	return p, nil

@@ -48,8 +48,10 @@ type request struct {
 	fetch          *share.Fetch
 	deadline       time.Time
 	woken          loop.Waker
-	fetchFailed    bool // in some partition
 	records, bytes int64
+	failures       int                         // partitions with a fetch error
+	failedBefore   map[record.PartitionID]bool // in the session's previous fetch
+	newFailure     bool                        // of a partition that is not among those
 }
 
 // pendingCommit is a partition's applied acknowledgements.

@@ -30,6 +30,8 @@ type session struct {
 	entries []*sessionEntry
 	byID    map[record.PartitionID]*sessionEntry
 	next    int // index of the entry that the next fetch reads first, so that every partition gets its turn
+	// failed has the partitions with an error in the last fetch. The next fetch takes the map over.
+	failed map[record.PartitionID]bool
 }
 
 // sessionEntry is one partition of a session.
@@ -206,9 +208,8 @@ func (e *sessionEntry) attach(g *shareGroup) error {
 		return err
 	}
 	p.sessions++
-	p.checksWanted++
+	p.requestRead()
 	e.p, e.check = p, p.checksWanted
-	g.reads.add(p)
 	return nil
 }
 
