@@ -74,7 +74,7 @@ func (q *jobQueue) reset(offset int64) {
 	})
 }
 
-// shareSession sends raw requests for partition 0 to one node.
+// shareSession sends raw requests to one node. It acknowledges in partition 0.
 type shareSession struct {
 	q      *jobQueue
 	client *kgo.Client
@@ -82,36 +82,59 @@ type shareSession struct {
 	topic  [16]byte
 	member string
 	epoch  int32
+
+	// What the next fetch asks for.
+	partitions                     []int32
+	minBytes, maxBytes, maxRecords int32
+	recordLimit                    bool
 }
 
+// session returns a session at the leader of partition 0. Its first fetch opens it.
 func (q *jobQueue) session(member string) *shareSession {
 	leader := e2e.AwaitValue(q.t, time.Minute, "a running leader", func() *harness.Node { return q.c.Leader(q.name, 0) },
 		func(n *harness.Node) bool { return n != nil && n.Answers() })
 	client := q.c.Client()
-	return &shareSession{q: q, client: client, node: client.Broker(leader.ID), topic: q.c.Metadata(q.name).TopicID, member: member}
+	return &shareSession{
+		q: q, client: client, node: client.Broker(leader.ID), topic: q.c.Metadata(q.name).TopicID, member: member,
+		partitions: []int32{0}, minBytes: 1, maxBytes: 1 << 20, maxRecords: 500,
+	}
 }
 
-// fetch returns the acquired ranges as "first-last×deliveries", or the error.
+// fetch returns the acquired ranges as "first-last×deliveries", and the errors. Those of a partition other than 0 begin with "number:".
 func (s *shareSession) fetch(wait time.Duration) string {
-	resp, err := s.node.Request(s.q.t.Context(), &kmsg.ShareFetchRequest{
-		GroupID: &s.q.name, MemberID: &s.member, ShareSessionEpoch: s.epoch, MaxWaitMillis: int32(wait.Milliseconds()), MinBytes: 1,
-		MaxBytes: 1 << 20, MaxRecords: 500,
-		Topics: []kmsg.ShareFetchRequestTopic{{TopicID: s.topic, Partitions: []kmsg.ShareFetchRequestTopicPartition{{}}}},
-	})
+	topic := kmsg.ShareFetchRequestTopic{TopicID: s.topic}
+	for _, p := range s.partitions {
+		topic.Partitions = append(topic.Partitions, kmsg.ShareFetchRequestTopicPartition{Partition: p})
+	}
+	req := &kmsg.ShareFetchRequest{
+		GroupID: &s.q.name, MemberID: &s.member, ShareSessionEpoch: s.epoch, MaxWaitMillis: int32(wait.Milliseconds()),
+		MinBytes: s.minBytes, MaxBytes: s.maxBytes, MaxRecords: s.maxRecords, Topics: []kmsg.ShareFetchRequestTopic{topic},
+	}
+	if s.recordLimit {
+		req.ShareAcquireMode = 1
+	}
+	resp, err := req.RequestWith(s.q.t.Context(), s.node)
 	require.NoError(s.q.t, err)
-	require.NoError(s.q.t, kerr.ErrorForCode(resp.(*kmsg.ShareFetchResponse).ErrorCode))
+	if resp.ErrorCode != 0 {
+		return kerr.TypedErrorForCode(resp.ErrorCode).Message
+	}
 	s.epoch++
-	var ranges []string
-	for _, topic := range resp.(*kmsg.ShareFetchResponse).Topics {
-		p := topic.Partitions[0]
-		if p.ErrorCode != 0 {
-			return kerr.TypedErrorForCode(p.ErrorCode).Message
-		}
-		for _, a := range p.AcquiredRecords {
-			ranges = append(ranges, fmt.Sprintf("%d-%dx%d", a.FirstOffset, a.LastOffset, a.DeliveryCount))
+	var results []string
+	for _, topic := range resp.Topics {
+		for _, p := range topic.Partitions {
+			prefix := ""
+			if p.Partition != 0 {
+				prefix = fmt.Sprint(p.Partition, ":")
+			}
+			if p.ErrorCode != 0 {
+				results = append(results, prefix+kerr.TypedErrorForCode(p.ErrorCode).Message)
+			}
+			for _, a := range p.AcquiredRecords {
+				results = append(results, fmt.Sprintf("%s%d-%dx%d", prefix, a.FirstOffset, a.LastOffset, a.DeliveryCount))
+			}
 		}
 	}
-	return strings.Join(ranges, " ")
+	return strings.Join(results, " ")
 }
 
 // next waits for records.
@@ -156,16 +179,21 @@ func awaitDeadLetters(t *testing.T, c *e2e.Cluster, topic string, want ...string
 	require.Equal(t, want, got)
 }
 
-func TestShareDeliveryOnOneNode(t *testing.T) {
-	e2e.OptIn(t, "share-groups")
-	cluster := startQueueCluster(t, 1)
-	run := func(name string, configs []string, test func(t *testing.T, q *jobQueue)) {
+// queueSubtests returns a function that runs a subtest with a topic of one partition and a group, both with the subtest's name.
+func queueSubtests(t *testing.T, cluster *e2e.Cluster) func(name string, configs []string, test func(t *testing.T, q *jobQueue)) {
+	return func(name string, configs []string, test func(t *testing.T, q *jobQueue)) {
 		t.Run(name, func(t *testing.T) {
 			c := cluster.For(t)
 			c.CreateTopic(name, 1)
 			test(t, newJobQueue(t, c, name, configs...))
 		})
 	}
+}
+
+func TestShareDeliveryOnOneNode(t *testing.T) {
+	e2e.OptIn(t, "share-groups")
+	cluster := startQueueCluster(t, 1)
+	run := queueSubtests(t, cluster)
 	run("hung-consumer", []string{"share.record.lock.duration.ms=1000"}, func(t *testing.T, q *jobQueue) {
 		q.c.Send(q.name, 0, jobValues(3)...)
 		hung := q.session("hung")
@@ -198,6 +226,9 @@ func TestShareDeliveryOnOneNode(t *testing.T) {
 		require.Equal(t, "0-0x1", s.next())
 		require.NoError(t, q.c.Nodes[0].SetClock(time.Hour))
 		require.Empty(t, q.session("b").fetch(time.Second))
+		require.NoError(t, q.c.Nodes[0].SetClock(-time.Hour))
+		s.must(0, 0, kgo.AckRelease)
+		require.Equal(t, "0-0x2", s.next())
 		s.must(0, 0, kgo.AckAccept)
 		require.NoError(t, q.c.Nodes[0].SetClock(0))
 	})
