@@ -407,7 +407,7 @@ bench-scale: build ## measure with 10,000 and 100,000 partitions of three replic
 	go run ./integration/bench -scale $(BENCH)
 
 .PHONY: peers
-peers: build ## run the same load on Apache Kafka and on Cordwood (PEERS=-short, -latency, -transactions, -fixed-rate, -distance, -highest-rate or -share-groups; needs Java and Maven)
+peers: build ## run the same load on Apache Kafka and on Cordwood (PEERS=-short, -latency, -transactions, -fixed-rate, -distance, -highest-rate, -share-groups or -tiering; needs Java and Maven)
 	go run ./integration/peers $(PEERS)
 
 .PHONY: startup

@@ -7,6 +7,7 @@ import (
 	"os"
 	"path/filepath"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -25,6 +26,8 @@ type bench struct {
 	keys   keyStore      // zero: no TLS listener
 	proxy  systems.Proxy // nil: the nodes connect directly
 	topics int
+
+	kafkaProperties, cordwoodSettings string // more lines for the configuration of new clusters
 }
 
 // cluster is a started system.
@@ -35,13 +38,15 @@ type cluster struct {
 	}
 	subject  subject
 	dir      string
+	nodes    []*harness.Node // of Cordwood
 	profiled []*harness.Node
 }
 
 // onKafka calls f with a new Kafka cluster, and removes that afterwards.
 func (b *bench) onKafka(ctx context.Context, f func(cluster) error) (err error) {
+	// With these delays, deleted topics leave the disk promptly.
 	kafka := &systems.Kafka{Script: b.kafka, Dir: filepath.Join(b.dir, "kafka"), KeyStore: b.keys.file, Proxy: b.proxy,
-		Properties: "log.segment.delete.delay.ms=500\nlog.initial.task.delay.ms=500"} // deleted topics leave the disk promptly
+		Properties: "log.segment.delete.delay.ms=500\nlog.initial.task.delay.ms=500\n" + b.kafkaProperties}
 	defer func() { err = errors.Join(err, kafka.Stop(), os.RemoveAll(kafka.Dir)) }()
 	if _, err := kafka.Start(ctx); err != nil {
 		return err
@@ -52,12 +57,12 @@ func (b *bench) onKafka(ctx context.Context, f func(cluster) error) (err error) 
 // onCordwood is onKafka for a build and commit rule of Cordwood.
 func (b *bench) onCordwood(ctx context.Context, who subject, f func(cluster) error) (err error) {
 	ours := &systems.Cordwood{Binary: who.binary, Dir: filepath.Join(b.dir, "cordwood"), KeyStore: b.keys.file, Proxy: b.proxy,
-		Pprof: b.fixedRate.profiles != ""}
+		Pprof: b.fixedRate.profiles != "", Settings: b.cordwoodSettings}
 	defer func() { err = errors.Join(err, ours.Stop(), os.RemoveAll(ours.Dir)) }()
 	if _, err := ours.Start(ctx); err != nil {
 		return fmt.Errorf("%s: %w", who, err)
 	}
-	c := cluster{system: ours, subject: who, dir: ours.Dir}
+	c := cluster{system: ours, subject: who, dir: ours.Dir, nodes: ours.Nodes()}
 	if ours.Pprof {
 		c.profiled = ours.Nodes()
 	}
@@ -89,10 +94,11 @@ func (b *bench) warmMemory(ctx context.Context) error {
 const topicPrefix = "measured-"
 
 // createTopic returns the name of a new topic whose replicas are in sync.
-func (b *bench) createTopic(ctx context.Context, c cluster, partitions, replicas int) (string, error) {
+func (b *bench) createTopic(ctx context.Context, c cluster, partitions, replicas int, settings ...client.Setting) (string, error) {
 	b.topics++
 	topic := client.NewTopic{Name: fmt.Sprintf("%s%d", topicPrefix, b.topics), Partitions: int32(partitions), Replication: int16(replicas),
 		Settings: []client.Setting{{Name: "min.insync.replicas", Value: "2"}, {Name: "file.delete.delay.ms", Value: "500"}}}
+	topic.Settings = append(topic.Settings, settings...)
 	if !c.subject.isKafka() {
 		topic.Settings = append(topic.Settings, client.Setting{Name: "commit.rule", Value: c.subject.rule})
 	}
@@ -114,7 +120,7 @@ func (b *bench) createTopic(ctx context.Context, c cluster, partitions, replicas
 	return topic.Name, load.Settled(ctx, c.system.Seeds(), topic.Name, partitions, replicas)
 }
 
-// deleteTopics deletes all topics and waits until their files are gone.
+// deleteTopics deletes the topics of createTopic, and waits until their files are gone.
 func deleteTopics(ctx context.Context, c cluster) error {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
@@ -127,7 +133,8 @@ func deleteTopics(ctx context.Context, c cluster) error {
 	if err != nil {
 		return fmt.Errorf("list topics: %w", err)
 	}
-	deleted, err := admin.DeleteTopics(ctx, topics.Names()...)
+	names := slices.DeleteFunc(topics.Names(), func(name string) bool { return !strings.HasPrefix(name, topicPrefix) })
+	deleted, err := admin.DeleteTopics(ctx, names...)
 	if err := errors.Join(err, deleted.Error()); err != nil {
 		return fmt.Errorf("delete topics: %w", err)
 	}

@@ -189,24 +189,33 @@ func (l bulkLoad) write(ctx context.Context, to destination, bytes int64) (int64
 	})
 }
 
-// catchUp adds a third replica to a partition that holds bytes, without a throttle. It measures from the request until a node reports
-// the replica in the ISR.
+// catchUp returns the rate of addReplica for a partition that holds bytes.
 func catchUp(ctx context.Context, to destination, bytes int64) (distanceResult, error) {
+	took, err := addReplica(ctx, to)
+	if err != nil {
+		return distanceResult{}, err
+	}
+	return distanceResult{mbs: load.Result{Bytes: bytes, Took: took}.MBs(), bytes: bytes}, nil
+}
+
+// addReplica adds a third replica to a partition, without a throttle. It measures from the request until a node reports the replica in
+// the ISR.
+func addReplica(ctx context.Context, to destination) (time.Duration, error) {
 	ctx, cancel := context.WithTimeout(ctx, catchUpTimeout)
 	defer cancel()
 	admin, err := kadm.NewOptClient(kgo.SeedBrokers(to.seeds...))
 	if err != nil {
-		return distanceResult{}, err
+		return 0, err
 	}
 	defer admin.Close()
 	observer, err := client.Open(to.seeds[0]) // unlike admin, it does not cache metadata
 	if err != nil {
-		return distanceResult{}, err
+		return 0, err
 	}
 	defer observer.Close()
 	partitions, err := observer.Partitions(ctx, to.topic)
 	if err != nil {
-		return distanceResult{}, err
+		return 0, err
 	}
 	replicas := partitions[0].Replicas
 	for node := int32(1); node <= 3; node++ {
@@ -217,7 +226,7 @@ func catchUp(ctx context.Context, to destination, bytes int64) (distanceResult, 
 	began := time.Now()
 	assigned, err := admin.AlterPartitionAssignments(ctx, kadm.AlterPartitionAssignmentsReq{to.topic: {0: replicas}})
 	if err := errors.Join(err, assigned.Error()); err != nil {
-		return distanceResult{}, fmt.Errorf("add a replica to %s: %w", to.topic, err)
+		return 0, fmt.Errorf("add a replica to %s: %w", to.topic, err)
 	}
 	err = wait.Until(ctx, 10*time.Millisecond, func() error {
 		partitions, err := observer.Partitions(ctx, to.topic)
@@ -226,5 +235,5 @@ func catchUp(ctx context.Context, to destination, bytes int64) (distanceResult, 
 		}
 		return err
 	})
-	return distanceResult{mbs: load.Result{Bytes: bytes, Took: time.Since(began)}.MBs(), bytes: bytes}, err
+	return time.Since(began), err
 }

@@ -5,10 +5,12 @@
 // contender.round measures one of the two in one round. What it needs of a cluster is systems.System.
 //
 // The fixed-rate workloads (workloads.go) follow on clusters of their own, and have a table of their own; see fixed_rate.go. More
-// benchmarks run only on request: -distance (distance.go), -highest-rate (highest_rate.go) and -share-groups (share.go).
+// benchmarks run only on request: -distance (distance.go), -highest-rate (highest_rate.go), -share-groups (share.go) and -tiering
+// (tiering.go).
 package main
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"flag"
@@ -45,13 +47,14 @@ type options struct {
 	distanceOnly, highestRateOnly bool
 	distance                      distanceOptions
 
-	shareGroupsOnly bool
+	shareGroupsOnly, tieringOnly bool
+	failoverPartitions           int // of -tiering
 }
 
 func main() {
 	opt := options{txnWarmup: 45 * time.Second, txnSample: 3 * time.Second, openTxns: 10000}
 	mb := flag.Int64("mb", 1000,
-		"MB to write in each round, with acks=all and again with acks=1; -share-groups: to each topic, by default 2000")
+		"MB to write in each round, with acks=all and again with acks=1; -share-groups and -tiering: to each topic, by default 2000")
 	flag.BoolVar(&opt.short, "short", false,
 		"a quick check: 64 MB, 1,000 synchronous records, 500 open transactions, two rounds, cold caches")
 	flag.StringVar(&opt.binary, "binary", "bin/cordwood", "path of the cordwood binary")
@@ -70,6 +73,8 @@ func main() {
 	flag.BoolVar(&opt.distanceOnly, "distance", false, "only measure replication between nodes that are far apart")
 	flag.BoolVar(&opt.highestRateOnly, "highest-rate", false, "only search for the highest rate with an end-to-end p99 under 100 ms")
 	flag.BoolVar(&opt.shareGroupsOnly, "share-groups", false, "only measure share groups")
+	flag.BoolVar(&opt.tieringOnly, "tiering", false, "only measure tiered storage")
+	flag.IntVar(&opt.failoverPartitions, "partitions", 0, "partitions in the row failover of -tiering (default 10,000; -short: 100)")
 	opt.fixedRate.register(flag.CommandLine)
 	opt.distance.register(flag.CommandLine)
 	flag.Parse()
@@ -77,6 +82,7 @@ func main() {
 	if opt.short {
 		opt.bytes, opt.count, opt.warmup, opt.rounds, opt.cold = 64e6, 1000, 1000, 2, true
 		opt.txnWarmup, opt.txnSample, opt.openTxns = time.Second, time.Second/2, 500
+		opt.failoverPartitions = cmp.Or(opt.failoverPartitions, 100)
 		opt.fixedRate.shorten()
 	}
 	if err := opt.applyMode(flag.CommandLine); err != nil {
@@ -122,6 +128,8 @@ func run(ctx context.Context, opt options) error {
 		benchmark = highestRate
 	case opt.shareGroupsOnly:
 		benchmark = shareGroups
+	case opt.tieringOnly:
+		benchmark = tiering
 	case !opt.fixedRateOnly:
 		if err := inTempDir(opt, func(opt options) error { return compare(ctx, opt) }); err != nil || opt.latencyOnly || opt.txnOnly {
 			return err

@@ -32,19 +32,27 @@ func (o *options) applyMode(flags *flag.FlagSet) error {
 		return allowOnly(given, "highest-rate", slices.Concat(sharedFlags, []string{"workloads", "rates"}))
 	case o.shareGroupsOnly:
 		return o.applyTargetMode(given, "share-groups")
+	case o.tieringOnly:
+		o.failoverPartitions = cmp.Or(o.failoverPartitions, 10_000)
+		if o.failoverPartitions < 0 {
+			return errors.New("-partitions must not be negative")
+		}
+		return o.applyTargetMode(given, "tiering", "partitions")
 	}
 	for _, name := range given {
-		if name == "rows" {
-			return errors.New("-rows needs -distance or -share-groups")
-		}
-		if slices.Contains(distanceFlags, name) {
+		switch {
+		case name == "rows":
+			return errors.New("-rows needs -distance, -share-groups or -tiering")
+		case name == "partitions":
+			return errors.New("-partitions needs -tiering")
+		case slices.Contains(distanceFlags, name):
 			return fmt.Errorf("-%s needs -distance", name)
 		}
 	}
 	return nil
 }
 
-func (o *options) applyTargetMode(given []string, mode string) error {
+func (o *options) applyTargetMode(given []string, mode string, ownFlags ...string) error {
 	o.fixedRate.duration = cmp.Or(o.fixedRate.duration, targetRun)
 	if !slices.Contains(given, "systems") {
 		o.fixedRate.systems = targetSystems
@@ -55,7 +63,7 @@ func (o *options) applyTargetMode(given []string, mode string) error {
 	if o.bytes < minTargetBytes {
 		return fmt.Errorf("-%s needs an -mb of at least %d", mode, minTargetBytes/1_000_000)
 	}
-	return allowOnly(given, mode, slices.Concat(sharedFlags, []string{"rows", "mb"}))
+	return allowOnly(given, mode, slices.Concat(sharedFlags, ownFlags, []string{"rows", "mb"}))
 }
 
 func allowOnly(given []string, mode string, allowed []string) error {

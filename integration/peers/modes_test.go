@@ -16,6 +16,8 @@ func optionsOf(t *testing.T, args string) (options, error) {
 	flags.BoolVar(&o.distanceOnly, "distance", false, "")
 	flags.BoolVar(&o.highestRateOnly, "highest-rate", false, "")
 	flags.BoolVar(&o.shareGroupsOnly, "share-groups", false, "")
+	flags.BoolVar(&o.tieringOnly, "tiering", false, "")
+	flags.IntVar(&o.failoverPartitions, "partitions", 0, "")
 	mb := flags.Int64("mb", 1000, "")
 	o.fixedRate.register(flags)
 	o.distance.register(flags)
@@ -38,7 +40,8 @@ func TestHighestRateHasItsOwnDefaults(t *testing.T) {
 
 func TestTargetModesHaveTheirOwnDefaults(t *testing.T) {
 	for args, want := range map[string][]any{
-		"-share-groups": {"kafka,isr", int64(2000e6), 10 * time.Second},
+		"-tiering -partitions 7": {"kafka,isr", int64(2000e6), 10 * time.Second},
+		"-share-groups":          {"kafka,isr", int64(2000e6), 10 * time.Second},
 		"-share-groups -systems quorum -mb 100 -duration 1s": {"quorum", int64(100e6), time.Second},
 	} {
 		o, err := optionsOf(t, args)
@@ -49,7 +52,10 @@ func TestTargetModesHaveTheirOwnDefaults(t *testing.T) {
 
 func TestFlagsOfAnotherModeAreRejected(t *testing.T) {
 	for args, want := range map[string]string{
-		"-rows latency":            "-rows needs -distance or -share-groups",
+		"-rows latency":            "-rows needs -distance, -share-groups or -tiering",
+		"-partitions 5":            "-partitions needs -tiering",
+		"-tiering -partitions -1":  "-partitions must not be negative",
+		"-tiering -share-groups":   "-tiering does not apply to -share-groups",
 		"-producers 3":             "-producers needs -distance",
 		"-share-groups -svg a.svg": "-svg does not apply to -share-groups",
 		"-share-groups -mb 1":      "-share-groups needs an -mb of at least 32",

@@ -155,15 +155,15 @@ func (b *shareBench) rate(l queueLoad) func(context.Context, targetTrial) (figur
 		}
 		defer g.close()
 		var done drained
-		var cpu string
+		var used string
 		err = b.profile(ctx, t, l.duration, func() (err error) {
-			cpu, err = cpuDuring(t.cluster, func() (err error) {
+			used, err = usageDuring(t.cluster, func() (err error) {
 				done, err = l.drain(ctx, g, queue, func(ctx context.Context) error { return harness.Sleep(ctx, l.duration) })
 				return err
 			})
 			return err
 		})
-		return figures{value: done.rate(), note: fmt.Sprintf("%s; %s", done, cpu)}, err
+		return figures{value: done.rate(), note: fmt.Sprintf("%s; %s", done, used)}, err
 	}
 }
 
@@ -184,10 +184,10 @@ func (b *shareBench) latency(ctx context.Context, t targetTrial, d time.Duration
 	}
 	defer producer.Close()
 	var latencies []time.Duration
-	var cpu string
+	var used string
 	total := b.fixedRate.warmup + d
 	err = b.profile(ctx, t, total, func() (err error) {
-		cpu, err = cpuDuring(t.cluster, func() (err error) {
+		used, err = usageDuring(t.cluster, func() (err error) {
 			latencies, err = deliveryLatencies(ctx, &stream{topic: topic, producer: producer, values: jsonLines(4 << 20)}, g, total)
 			return err
 		})
@@ -197,7 +197,7 @@ func (b *shareBench) latency(ctx context.Context, t targetTrial, d time.Duration
 		return figures{}, err
 	}
 	latencies = latencies[int(b.fixedRate.warmup.Seconds()*shareRate):]
-	note := fmt.Sprintf("p50 %.2f ms of %s records; %s", quantileMillis(latencies, 0.5), thousands(len(latencies)), cpu)
+	note := fmt.Sprintf("p50 %.2f ms of %s records; %s", quantileMillis(latencies, 0.5), thousands(len(latencies)), used)
 	return figures{value: quantileMillis(latencies, 0.99), note: note}, nil
 }
 

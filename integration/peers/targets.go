@@ -28,6 +28,7 @@ type targetRow struct {
 	toKafka     float64 // 0: Kafka does not run this row
 	toBaseline  float64 // 0: there is no baseline
 	baseline    string  // what it is, such as "untiered"
+	onS3        bool    // the store of -tiering is an S3 server instead of a directory
 	measure     func(context.Context, targetTrial) (figures, error)
 }
 
@@ -134,9 +135,13 @@ func (b *targetBench) profile(ctx context.Context, t targetTrial, d time.Duratio
 	return errors.Join(err, <-profiled)
 }
 
-// cpuDuring calls f, and describes the CPU time that was used meanwhile.
-func cpuDuring(c cluster, f func() error) (string, error) {
+// usageDuring calls f, and describes the CPU time that was used meanwhile, and what the brokers did not find in the page cache.
+func usageDuring(c cluster, f func() error) (string, error) {
 	before, err := readUsage(c.system.Pids())
+	if err != nil {
+		return "", err
+	}
+	readBefore, err := diskReads(c.system.Pids())
 	if err != nil {
 		return "", err
 	}
@@ -149,6 +154,11 @@ func cpuDuring(c cluster, f func() error) (string, error) {
 	if err != nil {
 		return "", err
 	}
+	readAfter, err := diskReads(c.system.Pids())
+	if err != nil {
+		return "", err
+	}
 	cores := float64(after.brokers-before.brokers) / float64(took)
-	return fmt.Sprintf("brokers %.2f cores, machine %.0f %% busy", cores, 100*after.utilisationSince(before)), nil
+	return fmt.Sprintf("brokers used %.2f cores and read %d MB from disk, machine %.0f %% busy",
+		cores, (readAfter-readBefore)/1e6, 100*after.utilisationSince(before)), nil
 }

@@ -93,14 +93,14 @@ func (o *fixedRateOptions) register(f *flag.FlagSet) {
 	f.StringVar(&o.rates, "rates", "full,reduced",
 		"rates of each fixed-rate workload: full, reduced or a number of records/s; with -highest-rate, where to begin (default full)")
 	f.StringVar(&o.systems, "systems", "kafka,isr,quorum",
-		"systems to run one at a time: kafka, and Cordwood by rule; with -share-groups the default is "+targetSystems)
-	f.StringVar(&o.rows, "rows", "", "rows of the table of -distance or -share-groups (default: all)")
+		"systems to run one at a time: kafka, and Cordwood by rule; with -share-groups and -tiering the default is "+targetSystems)
+	f.StringVar(&o.rows, "rows", "", "rows of the table of -distance, -share-groups or -tiering (default: all)")
 	f.StringVar(&o.baseline, "baseline", "", "another cordwood binary, which takes turns with -binary under each rule of -systems")
 	f.StringVar(&o.profiles, "profiles", "", "directory for CPU and allocation profiles of the Cordwood nodes in each run of -systems")
 	f.StringVar(&o.svg, "svg", "", "file to write a plot of the latencies to: by percentile, or with -distance by round-trip time")
 	f.IntVar(&o.repeat, "repeat", 1, "runs of each workload on each of -systems")
 	f.DurationVar(&o.duration, "duration", 0,
-		"length of each run (default: 10s to 75s by workload and rate; -distance: 6s; -highest-rate: 3s; -share-groups: 10s)")
+		"length of each run (default: 10s to 75s by workload and rate; -distance: 6s; -highest-rate: 3s; -share-groups and -tiering: 10s)")
 	f.DurationVar(&o.jvmWarmup, "jvm-warmup", 45*time.Second, "unmeasured load on Kafka before its runs as one of -systems")
 }
 

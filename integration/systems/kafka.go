@@ -92,6 +92,17 @@ func (k *Kafka) Tool(ctx context.Context, class string, args ...string) (string,
 	return k.output(ctx, append([]string{"tool", class}, args...)...)
 }
 
+// TieringJar downloads the jar with LocalTieredStorage, and returns its path for remote.log.storage.manager.class.path. It needs no
+// started cluster.
+func (k *Kafka) TieringJar(ctx context.Context) (string, error) {
+	out, err := k.output(ctx, "tiering-jar")
+	if err != nil {
+		return "", err
+	}
+	lines := strings.Split(strings.TrimSpace(out), "\n") // Maven's output precedes it
+	return lines[len(lines)-1], nil
+}
+
 // Start implements System.
 func (k *Kafka) Start(ctx context.Context) (time.Duration, error) {
 	first, err := k.firstPort()

@@ -34,12 +34,13 @@ type Cordwood struct {
 	KeyStore    string // PEM file with a key and its certificate, which adds a TLS listener for clients; may be empty
 	Pprof       bool   // serve /debug/pprof
 	Proxy       Proxy  // may be nil
+	Settings    string // as harness.Options.Settings
 	cluster     *harness.Cluster
 }
 
 // Start implements System.
 func (o *Cordwood) Start(ctx context.Context) (time.Duration, error) {
-	opt := harness.Options{Binary: o.Binary, Nodes: 3, Dir: o.Dir, Production: true, Pprof: o.Pprof}
+	opt := harness.Options{Binary: o.Binary, Nodes: 3, Dir: o.Dir, Production: true, Pprof: o.Pprof, Settings: o.Settings}
 	if o.KeyStore != "" {
 		opt.Listeners = map[string]string{"tls": fmt.Sprintf("tls: { cert_file: %q, key_file: %q }", o.KeyStore, o.KeyStore)}
 	}
