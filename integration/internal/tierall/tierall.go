@@ -6,8 +6,10 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"maps"
 	"os"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"time"
@@ -50,7 +52,7 @@ type Tierer struct {
 	tiered     int
 	seen       map[kadm.TopicID]bool // tiered, or not eligible
 	downloaded map[int]float64       // bytes, by process id
-	refused    error                 // the latest
+	refused    map[string]error      // by topic, unless a later attempt has succeeded
 }
 
 // Start begins to tier every topic that is neither internal nor compacted. Stop must follow.
@@ -59,7 +61,7 @@ func Start(ctx context.Context, cluster *harness.Cluster) (*Tierer, error) {
 	if err != nil {
 		return nil, err
 	}
-	t := &Tierer{cluster: cluster, client: c, seen: map[kadm.TopicID]bool{}, downloaded: map[int]float64{}}
+	t := &Tierer{cluster: cluster, client: c, seen: map[kadm.TopicID]bool{}, downloaded: map[int]float64{}, refused: map[string]error{}}
 	ctx, t.cancel = context.WithCancel(ctx)
 	t.running.Go(func() {
 		for round := 0; client.Pause(ctx, interval); round++ {
@@ -90,9 +92,10 @@ func (t *Tierer) tierNewTopics(ctx context.Context) {
 			err = tier(ctx, admin, topic.Topic)
 		}
 		if err != nil {
-			t.refused = fmt.Errorf("%s: %w", topic.Topic, err)
+			t.refused[topic.Topic] = fmt.Errorf("%s: %w", topic.Topic, err)
 			continue
 		}
+		delete(t.refused, topic.Topic)
 		t.seen[topic.ID] = true
 		if eligible {
 			t.tiered++
@@ -166,8 +169,8 @@ func (t *Tierer) Stop() (summary string, err error) {
 	t.running.Wait()
 	t.client.Close()
 	t.countDownloads(context.Background())
-	if t.tiered == 0 && t.refused != nil {
-		return "", fmt.Errorf("no topic could be tiered: %w", t.refused)
+	if t.tiered == 0 && len(t.refused) > 0 {
+		return "", fmt.Errorf("no topic could be tiered: %w", errors.Join(slices.Collect(maps.Values(t.refused))...))
 	}
 	var bytes float64
 	for _, n := range t.downloaded {
