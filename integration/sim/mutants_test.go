@@ -207,7 +207,7 @@ func (h *hunt) search(m mutant.Mutant, f finding, budget time.Duration) finding 
 		return h.directed(f, binary, `^TestS17\d`)
 	}
 	if listed(mutant.Shares, m.Name) { // share groups have schedules of their own
-		return h.directed(f, binary, "^TestS180_")
+		return h.directed(f, binary, "^TestS190_")
 	}
 	if listed(mutant.Placement, m.Name) { // the random schedules decommission no node
 		return h.directed(f, binary, "^TestS94_")

@@ -36,7 +36,7 @@ var shareSeedsFlag = flag.Uint64("share-seeds", 0, "run this many schedules of s
 // Mutants get more schedules than a test run has time for. All of them must pass without a mutant: -share-seeds 4000.
 const shareSchedules, shareSchedulesForMutants, shareSteps = 200, 4000, 1500
 
-func TestS180_ShareGroupsKeepTheirInvariants(t *testing.T) {
+func TestS190_ShareGroupsKeepTheirInvariants(t *testing.T) {
 	first, schedules := max(1, *fromFlag), uint64(shareSchedules)
 	if *shareSeedsFlag > 0 {
 		schedules = *shareSeedsFlag
@@ -143,7 +143,7 @@ func (w *shareWorld) fail(format string, args ...any) {
 	for _, line := range w.trace[max(0, len(w.trace)-80):] {
 		fmt.Fprintf(&b, line.format+"\n", line.args...)
 	}
-	w.t.Fatalf("%s\nrepeat with: go test ./integration/sim -run TestS180 -from %d -share-seeds 1\n%s",
+	w.t.Fatalf("%s\nrepeat with: go test ./integration/sim -run TestS190 -from %d -share-seeds 1\n%s",
 		fmt.Sprintf(format, args...), w.seed, b.String())
 }
 
