@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"io"
 	"io/fs"
+	"math"
 
 	"cordwood/logstore/record"
 )
@@ -207,18 +208,38 @@ func firstAtMaxTime(r io.ReaderAt, pos, size, floor, start, bound int64) (timeIn
 		if err != nil {
 			return timeInfo{}, fmt.Errorf("at byte %d: %w", p, err)
 		}
-		if b.MaxTimestamp > floor && b.Count > 0 {
-			best, at, has, floor = b, p, true, b.MaxTimestamp
+		if b.MaxTimestamp <= floor || b.Count == 0 {
+			continue
+		}
+		greatest, err := maxTimestampFrom(r, b, p, start)
+		if err != nil {
+			return timeInfo{}, fmt.Errorf("at byte %d: %w", p, err)
+		}
+		if greatest > floor {
+			best, at, has, floor = b, p, true, greatest
 		}
 	}
 	if !has {
 		return timeInfo{}, nil
 	}
-	info, err := firstInBatch(r, &best, at, start, func(t int64) bool { return t >= best.MaxTimestamp })
+	info, err := firstInBatch(r, &best, at, start, func(t int64) bool { return t >= floor })
 	if err != nil {
 		return timeInfo{}, fmt.Errorf("at byte %d: %w", at, err)
 	}
 	return info, nil
+}
+
+// maxTimestampFrom returns the greatest timestamp of a batch's records at or above start. The header's may be that of a deleted record.
+func maxTimestampFrom(r io.ReaderAt, h record.Header, pos, start int64) (int64, error) {
+	if h.BaseOffset >= start {
+		return h.MaxTimestamp, nil
+	}
+	greatest := int64(math.MinInt64)
+	_, err := firstInBatch(r, &h, pos, start, func(ts int64) bool {
+		greatest = max(greatest, ts)
+		return false
+	})
+	return greatest, err
 }
 
 // firstInBatch reads the batch at pos and finds its first record at or above start whose timestamp matches.
