@@ -9,6 +9,7 @@ import (
 	"io"
 	"io/fs"
 	"strings"
+	"sync/atomic"
 	"syscall"
 	"time"
 )
@@ -78,15 +79,22 @@ func Open(location string, opt Options) (Store, error) {
 }
 
 // WithTimeout ends each call of s that makes no progress for timeout, and adds the operation and the key to its errors.
-func WithTimeout(s Store, timeout time.Duration) Store { return limited{s, timeout} }
+func WithTimeout(s Store, timeout time.Duration) Store { return limited{s, timeout, new(atomic.Int64)} }
 
 type limited struct {
-	store   Store
-	timeout time.Duration
+	store     Store
+	timeout   time.Duration
+	abandoned *atomic.Int64 // calls that have not returned, although their callers have
 }
+
+// maxAbandoned stops further calls. Each one that hangs in the kernel holds a thread, and Go ends a process that has 10,000.
+const maxAbandoned = 512
 
 // within abandons a call that ignores its context, as one to a hung network file system does.
 func within[T any](ctx context.Context, l limited, op string, call func(context.Context) (T, error)) (T, error) {
+	if n := l.abandoned.Load(); n >= maxAbandoned {
+		return *new(T), fmt.Errorf("%s: %w: %d earlier calls have not returned", op, ErrUnavailable, n)
+	}
 	ctx, stop := watch(ctx, l.timeout)
 	defer stop()
 	type result struct {
@@ -103,6 +111,11 @@ func within[T any](ctx context.Context, l limited, op string, call func(context.
 	case r = <-done:
 	case <-ctx.Done():
 		r.err = ctx.Err()
+		l.abandoned.Add(1)
+		go func() {
+			<-done
+			l.abandoned.Add(-1)
+		}()
 	}
 	if r.err == nil {
 		return r.value, nil
