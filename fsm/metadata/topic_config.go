@@ -68,15 +68,39 @@ func (c *TopicConfig) resolveTiering() {
 	}
 }
 
-// CheckLocalRetention rejects a tiered topic whose local retention exceeds its total retention.
+// namedLimit is a config in milliseconds or bytes. A negative value is no limit.
+type namedLimit struct {
+	name  string
+	value int64
+}
+
+// CheckLocalRetention rejects a tiered topic whose local retention could not be enforced.
 func (c *TopicConfig) CheckLocalRetention() error {
-	exceeds := func(local, total int64) bool { return c.RemoteStorage && total >= 0 && (local < 0 || local > total) }
-	const format = "%w: %s is %d, which keeps more than %s, which is %d"
+	if !c.RemoteStorage {
+		return nil
+	}
+	err := c.checkLocalLimit(namedLimit{SettingLocalRetentionMS, c.LocalRetentionMS}, namedLimit{SettingRetentionMS, c.RetentionMS},
+		namedLimit{SettingRemoteCopyLagMS, c.RemoteCopyLagMS})
+	if err != nil {
+		return err
+	}
+	return c.checkLocalLimit(namedLimit{SettingLocalRetentionBytes, c.LocalRetentionBytes},
+		namedLimit{SettingRetentionBytes, c.RetentionBytes}, namedLimit{SettingRemoteCopyLagBytes, c.RemoteCopyLagBytes})
+}
+
+func (c *TopicConfig) checkLocalLimit(local, total, lag namedLimit) error {
 	switch {
-	case exceeds(c.LocalRetentionMS, c.RetentionMS):
-		return fmt.Errorf(format, ErrInvalidConfig, SettingLocalRetentionMS, c.LocalRetentionMS, SettingRetentionMS, c.RetentionMS)
-	case exceeds(c.LocalRetentionBytes, c.RetentionBytes):
-		return fmt.Errorf(format, ErrInvalidConfig, SettingLocalRetentionBytes, c.LocalRetentionBytes, SettingRetentionBytes, c.RetentionBytes)
+	case total.value >= 0 && (local.value < 0 || local.value > total.value):
+		return fmt.Errorf("%w: %s is %d, which keeps more than %s, which is %d", ErrInvalidConfig,
+			local.name, local.value, total.name, total.value)
+	case local.value < 0:
+		return nil
+	case c.RemoteCopyDisable && local.value != total.value:
+		return fmt.Errorf("%w: with %s=true new records stay on the nodes, so %s must be -2 or equal to %s", ErrInvalidConfig,
+			SettingRemoteCopyDisable, local.name, total.name)
+	case lag.value > local.value:
+		return fmt.Errorf("%w: %s is %d, which delays uploads beyond %s, which is %d", ErrInvalidConfig,
+			lag.name, lag.value, local.name, local.value)
 	}
 	return nil
 }
