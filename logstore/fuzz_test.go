@@ -81,12 +81,13 @@ func FuzzTxnIndex(f *testing.F) {
 
 func FuzzSnapshot(f *testing.F) {
 	seedFiles(f, snapshotSuffix)
+	f.Add(encodeFullSnapshot(&producers{byID: map[int64]*producer{9: {txnFirst: -1, batches: make([]producedBatch, batchesKept)}}}))
 	f.Fuzz(func(t *testing.T, b []byte) {
 		s, err := decodeSnapshot(b, 1<<62, 0)
 		if err != nil {
 			return
 		}
-		again, err := decodeSnapshot(encodeSnapshot(s), 1<<62, 0)
+		again, err := decodeSnapshot(encodeFullSnapshot(s), 1<<62, 0)
 		if err != nil || len(again.byID) != len(s.byID) || len(again.open) != len(s.open) {
 			t.Fatalf("%d producers, again %v: %v", len(s.byID), again, err)
 		}

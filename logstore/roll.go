@@ -98,7 +98,11 @@ func (l *Log) writeIndexes(s *segment, x *indexer) error {
 // writeSnapshot writes the producer state as of offset. It has a checksum, and is not synced if it can be rebuilt.
 func (l *Log) writeSnapshot(offset int64) error {
 	name := segmentPath(l.path, offset, snapshotSuffix)
-	return l.dir.handleError(replaceFile(l.dir.fs, name, encodeSnapshot(&l.producers), l.keepsSnapshot(offset)))
+	encode := encodeSnapshot
+	if l.config.Load().Tiered {
+		encode = encodeFullSnapshot
+	}
+	return l.dir.handleError(replaceFile(l.dir.fs, name, encode(&l.producers), l.keepsSnapshot(offset)))
 }
 
 // reindex rebuilds a sealed segment's index files from its batches. Readers call it when an index does not match. Concurrent callers

@@ -126,7 +126,7 @@ func (l *Log) producerSnapshot(offset int64) ([]byte, error) {
 			return nil, l.wrapErr("snapshot", err)
 		}
 	}
-	return encodeSnapshot(state), nil
+	return encodeFullSnapshot(state), nil
 }
 
 // CheckProducerSnapshot returns an error unless snapshot is a valid producer state as of offset.

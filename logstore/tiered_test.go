@@ -1,6 +1,9 @@
 package logstore
 
 import (
+	"encoding/binary"
+	"hash/crc32"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -79,5 +82,26 @@ func TestLog_RestartIsAtomic(t *testing.T) {
 				require.Equal(t, int64(9), l.Producers()[0].ProducerID)
 			}
 		}
+	}
+}
+
+func TestFullSnapshotKeepsEveryRememberedBatch(t *testing.T) {
+	var batches []producedBatch
+	for i := range int32(batchesKept) {
+		batches = append(batches, producedBatch{lastSeq: 2*i + 1, delta: 1, lastOffset: int64(3*i + 1), timestamp: int64(i)})
+	}
+	want := &producers{byID: map[int64]*producer{
+		3: {txnFirst: -1, timestamp: batchesKept - 1, batches: batches},
+		5: {txnFirst: -1},
+		7: {txnFirst: -1, batches: batches[:1]},
+	}}
+	b := encodeFullSnapshot(want)
+	got, err := decodeSnapshot(b, 100, 0)
+	require.NoError(t, err)
+	require.Equal(t, want, got)
+	for size := snapshotHeader; size < len(b); size++ {
+		cut := slices.Clone(b[:size])
+		binary.BigEndian.PutUint32(cut[2:], crc32.Checksum(cut[snapshotCRCStart:], record.Castagnoli))
+		require.ErrorIs(t, CheckProducerSnapshot(cut, 100), errSnapshot, "cut at %d", size)
 	}
 }
