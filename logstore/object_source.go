@@ -67,7 +67,9 @@ func (l *Log) newObject(v *view, spec ObjectSpec, bound int64) (*ObjectSource, e
 	next := first
 	for ; next < len(v.segs)-1 && v.segs[next+1].base <= bound; next++ {
 		fits := b.bytes+v.segs[next].size <= spec.MaxBytes && v.segs[next].maxTS-v.segs[first].maxTS <= spec.MaxSpanMS
-		if b.bytes > 0 && !fits {
+		// Records without timestamps age from their upload, which older timestamps in the same object would override.
+		agesAlike := (v.segs[next].maxTS == record.NoTimestamp) == (v.segs[first].maxTS == record.NoTimestamp)
+		if b.bytes > 0 && !(fits && agesAlike) {
 			break
 		}
 		if err := b.addSegment(l, v, next); err != nil {

@@ -177,7 +177,10 @@ func (l *Log) expireProducers(cfg *LogConfig, now, retentionNow time.Time) {
 }
 
 // retention is a pair of retention limits. A negative one is no limit.
-type retention struct{ ms, bytes int64 }
+type retention struct {
+	ms, bytes int64
+	local     bool // of a tiered log, so it deletes only copies
+}
 
 func (r retention) unlimited() bool { return r.ms < 0 && r.bytes < 0 }
 
@@ -226,7 +229,7 @@ func (l *Log) expiredBelow(limits retention, bound int64, now time.Time) (int64,
 		}
 		overSize := limits.bytes >= 0 && excess >= size
 		if !overSize {
-			old, err := l.segmentExpired(v, i, limits.ms, now)
+			old, err := l.pastRetention(v, i, limits, now)
 			if err != nil {
 				return 0, err
 			}
@@ -243,13 +246,23 @@ func (l *Log) expiredBelow(limits retention, bound int64, now time.Time) (int64,
 	return start, nil
 }
 
-// segmentExpired reports whether the newest record of segment i is older than retentionMS. A time index may have lost its tail, so
-// the batches are read before a segment is deleted.
-func (l *Log) segmentExpired(v *view, i int, retentionMS int64, now time.Time) (bool, error) {
-	if retentionMS < 0 || now.Equal(notChecked) {
+// pastRetention reports whether segment i is older than limits allow. Local retention also goes by the last write, or one timestamp in
+// the future would keep its segment and all later ones on the disk.
+func (l *Log) pastRetention(v *view, i int, limits retention, now time.Time) (bool, error) {
+	if limits.ms < 0 || now.Equal(notChecked) {
 		return false, nil
 	}
-	oldest := now.UnixMilli() - retentionMS
+	oldest := now.UnixMilli() - limits.ms
+	expired, err := l.segmentExpired(v, i, oldest)
+	if expired || err != nil || !limits.local {
+		return expired, err
+	}
+	return l.writtenBefore(v.segs[i], oldest)
+}
+
+// segmentExpired reports whether the newest record of segment i is older than oldest. A time index may have lost its tail, so
+// the batches are read before a segment is deleted.
+func (l *Log) segmentExpired(v *view, i int, oldest int64) (bool, error) {
 	s := v.segs[i]
 	size, _ := v.extent(i)
 	if s.active != nil || s.exactTS {
@@ -277,6 +290,10 @@ func (l *Log) segmentExpired(v *view, i int, retentionMS int64, now time.Time) (
 	if x.maxTS != record.NoTimestamp {
 		return x.maxTS < oldest, nil
 	}
+	return l.writtenBefore(s, oldest)
+}
+
+func (l *Log) writtenBefore(s *segment, oldest int64) (bool, error) {
 	info, err := l.dir.fs.Stat(s.file)
 	if err != nil {
 		return false, l.wrapErr("retain", err)

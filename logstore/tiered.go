@@ -52,7 +52,7 @@ func (l *Log) ExpiredBelow() (int64, error) {
 
 // localRetention returns the limits of local retention. They apply under any cleanup.policy, since they lose no record.
 func (c *LogConfig) localRetention() retention {
-	return retention{ms: c.LocalRetentionMS, bytes: c.LocalRetentionBytes}
+	return retention{ms: c.LocalRetentionMS, bytes: c.LocalRetentionBytes, local: true}
 }
 
 // applyLocalRetention deletes the sealed segments that are uploaded and past local retention.
@@ -89,7 +89,7 @@ func (l *Log) rollExpired(now time.Time) error {
 	if v.size == 0 || l.writable() != nil {
 		return nil //nolint:nilerr // as in applyLocalRetention
 	}
-	expired, err := l.segmentExpired(v, len(v.segs)-1, limits.ms, now)
+	expired, err := l.pastRetention(v, len(v.segs)-1, limits, now)
 	if err != nil || !expired && limits.bytes != 0 {
 		return err
 	}
