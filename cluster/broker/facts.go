@@ -24,6 +24,9 @@ func (b *Broker) facts() dialect.NodeFacts {
 	f.Writes = b.writeFacts()
 	f.Mirrors = b.mirrorFacts()
 	f.Tier = b.tierFacts()
+	if f.Tier != nil {
+		b.addAwaitedRepairs(&f.Tier.Unreadable)
+	}
 	f.DeadLetters = b.blockedDeadLetters()
 	f.Limits = b.limitFacts()
 	b.addPlacementFacts(&f, image)

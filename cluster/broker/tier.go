@@ -8,6 +8,7 @@ import (
 	"cordwood/cluster/replica"
 	"cordwood/fsm/metadata"
 	"cordwood/logstore/record"
+	"cordwood/transport/dialect"
 )
 
 // openTier sets b.tier if the node has a store, and lets the replicas read from it. It makes no request.
@@ -38,12 +39,32 @@ func (b *Broker) runTier(ctx context.Context) {
 	b.tier.Run(ctx)
 }
 
+// addAwaitedRepairs adds this node's replicas that cannot restart at the remote end, because the last object is lost.
+func (b *Broker) addAwaitedRepairs(faults *dialect.TierFaults) {
+	image := b.controller.Image()
+	for id := range image.RemoteLogs() {
+		if why := b.replicas.AwaitsRepair(id); why != "" {
+			p := dialect.TierPartition{Topic: image.TopicByID(id.Topic).Name, Partition: id.Partition}
+			addTierFault(faults, &p, fmt.Sprintf("the replica on node %d waits: %s", b.cfg.Node.ID, why))
+		}
+	}
+}
+
 // tierReplicas implements tier.Replicas.
 type tierReplicas struct{ b *Broker }
 
 func (r tierReplicas) TieredLeader(id record.PartitionID) (tier.Leader, error) {
 	p, err := r.b.replicas.TieredLeader(id)
 	return tier.Leader{ID: id, Topic: p.Topic, LeaderEpoch: p.LeaderEpoch, Remote: p.Remote, Log: p.Log}, err
+}
+
+func (r tierReplicas) WaitingLeader(id record.PartitionID) (tier.Leader, bool) {
+	p, ok := r.b.replicas.WaitingLeader(id)
+	return tier.Leader{ID: id, Topic: p.Topic, LeaderEpoch: p.LeaderEpoch, Remote: p.Remote}, ok
+}
+
+func (r tierReplicas) CommitSnapshotLost(ctx context.Context, p tier.Leader) error {
+	return r.b.replicas.CommitSnapshotLost(ctx, p.ID, tieredLeader(p))
 }
 
 func (r tierReplicas) CommitManifest(ctx context.Context, p tier.Leader, end int64, endEpoch int32, next metadata.Manifest) error {

@@ -29,7 +29,7 @@ var tierSeries = []struct {
 		prometheus.GaugeValue, func(s *tierSample) int64 { return s.pendingBytes }},
 	{tierDesc("pending_seconds", "Longest time for which a partition that this node leads has had an upload due, and none completed."),
 		prometheus.GaugeValue, func(s *tierSample) int64 { return s.pendingSeconds }},
-	{tierDesc("unreadable_partitions", "Partitions that this node leads in which it has met a missing or corrupt object, or a gap."),
+	{tierDesc("unreadable_partitions", "Partitions in which this node has met a missing or corrupt object, or a gap."),
 		prometheus.GaugeValue, func(s *tierSample) int64 { return s.unreadable }},
 	{tierDesc("cache_bytes", "Memory that holds what was read from the object store."), prometheus.GaugeValue,
 		func(s *tierSample) int64 { return s.CacheBytes }},
@@ -88,6 +88,9 @@ func (m tierMetrics) Collect(ch chan<- prometheus.Metric) {
 		s.pendingSeconds = max(s.pendingSeconds, p.PendingSeconds)
 		s.unreadable += oneIf(p.Unreadable != "")
 	}
+	var waiting dialect.TierFaults
+	m.b.addAwaitedRepairs(&waiting)
+	s.unreadable += int64(waiting.Count)
 	for _, series := range tierSeries {
 		ch <- prometheus.MustNewConstMetric(series.desc, series.kind, float64(series.value(s)))
 	}

@@ -43,6 +43,13 @@ func (m *Manager) CommitLogStart(ctx context.Context, id record.PartitionID, fro
 	return m.commitRemote(ctx, change)
 }
 
+// CommitSnapshotLost gives up the producer snapshot at the remote end that from saw, which may be a WaitingLeader. It returns like
+// CommitManifest.
+func (m *Manager) CommitSnapshotLost(ctx context.Context, id record.PartitionID, from TieredLeader) error {
+	return m.commitRemote(ctx, &metadata.RemoteLogChange{Op: metadata.OpSnapshotLost, Partition: id, RemoteLogID: from.Remote.ID,
+		LeaderEpoch: from.LeaderEpoch, Offset: from.Remote.End})
+}
+
 func (m *Manager) manifestChange(
 	id record.PartitionID, from TieredLeader, end int64, endEpoch int32, next metadata.Manifest,
 ) (*metadata.RemoteLogChange, error) {

@@ -10,6 +10,7 @@ import (
 	"cordwood/fsm/metadata"
 	"cordwood/fsm/partition"
 	"cordwood/logstore"
+	"cordwood/logstore/record"
 )
 
 const (
@@ -36,10 +37,47 @@ func (r *restartPoint) String() string {
 		return ""
 	case r.remote == nil:
 		return "the remote log ends below the leader's local start"
+	case r.awaitsRepair():
+		return r.err.Error() + "; put it back, or run cordwood tier check --repair"
 	case r.err != nil:
 		return "the producer snapshot at the remote end cannot be read: " + r.err.Error()
 	}
 	return "the producer snapshot at the remote end is being read"
+}
+
+// awaitsRepair reports whether only an operator can end the wait. r may be nil.
+func (r *restartPoint) awaitsRepair() bool {
+	return r != nil && errors.Is(r.err, partition.ErrSnapshotLost)
+}
+
+// AwaitsRepair says why this node's replica cannot restart at the remote end until an operator acts, or returns "".
+func (m *Manager) AwaitsRepair(id record.PartitionID) string {
+	p := m.find(id)
+	if p == nil {
+		return ""
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if !p.restart.awaitsRepair() {
+		return ""
+	}
+	return p.restart.String()
+}
+
+// WaitingLeader is TieredLeader for a node that is elected, but cannot lead before it has restarted at the remote end. Its log says
+// nothing about the partition.
+func (m *Manager) WaitingLeader(id record.PartitionID) (TieredLeader, bool) {
+	p := m.find(id)
+	if p == nil {
+		return TieredLeader{}, false
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	remote := p.remoteLog()
+	if p.restart == nil || remote == nil || p.rec.Leader != p.me {
+		return TieredLeader{}, false
+	}
+	return TieredLeader{Topic: p.topic, LeaderEpoch: p.rec.LeaderEpoch, Remote: remote}, true
 }
 
 // restartPointAt returns a point at or above offset, or nil if there is none yet. A point stays valid when the remote log grows, so a
@@ -195,6 +233,11 @@ func (m *Manager) readSnapshot(ctx context.Context, p *Partition, remote *metada
 	ctx, cancel := context.WithTimeout(ctx, snapshotDownloadTimeout)
 	defer cancel()
 	snapshot, err := m.opt.RemoteSnapshot(ctx, p.id, remote)
+	if errors.Is(err, partition.ErrSnapshotLost) && remote.SnapshotLost {
+		p.logger().Warn("restarting without the producer snapshot, which a repair has given up: retries of older batches are not recognized",
+			"err", err)
+		return nil, nil
+	}
 	if err != nil {
 		return nil, err
 	}

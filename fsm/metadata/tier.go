@@ -34,6 +34,9 @@ type RemoteLog struct {
 	End      int64 `json:"end"`      // the remote end offset, exclusive
 	EndEpoch int32 `json:"endEpoch"` // leader epoch of the record before End; -1 if there is none
 
+	// SnapshotLost lets replicas restart at End without the producer snapshot, if LastObject is damaged. A repair sets it until End moves.
+	SnapshotLost bool `json:"snapshotLost,omitempty"`
+
 	Manifest `json:"manifest"`
 }
 

@@ -13,6 +13,8 @@ const (
 	OpLogStart RemoteLogOp = "start"
 	// OpDisable ends the tiering of a partition whose replicas all begin at Offset, the log start offset.
 	OpDisable RemoteLogOp = "disable"
+	// OpSnapshotLost gives up the producer snapshot at Offset, the remote end offset.
+	OpSnapshotLost RemoteLogOp = "snapshot-lost"
 )
 
 // RemoteLogChange is a leader's change of its partition's remote log.
@@ -69,6 +71,8 @@ func (r *RemoteLog) shows(c *RemoteLogChange) bool {
 		return r.Key == c.Manifest.Key && r.Key != c.Previous && r.End >= c.Offset
 	case OpLogStart:
 		return r.Start >= c.Offset
+	case OpSnapshotLost:
+		return r.SnapshotLost && r.End == c.Offset
 	}
 	return false
 }
@@ -83,6 +87,11 @@ func (r *RemoteLog) check(c *RemoteLogChange) error {
 	case OpManifest:
 		return r.checkManifest(c)
 	case OpLogStart:
+		return nil
+	case OpSnapshotLost:
+		if r.End != c.Offset {
+			return reject(ErrInvalidUpdate, "the remote log ends at %d, not at %d", r.End, c.Offset)
+		}
 		return nil
 	case OpDisable:
 		if !r.Disabling || r.Start != c.Offset {
@@ -131,10 +140,13 @@ func (s *State) changeRemoteLog(c *RemoteLogChange) {
 		next.Manifest = c.Manifest
 	case OpLogStart:
 		next.Start = c.Offset
+	case OpSnapshotLost:
+		next.SnapshotLost = true
 	}
 	// For a log start too: a short leader restarts at the remote end, and must not acknowledge offsets below the log start.
 	if c.Offset > next.End {
 		next.End, next.EndEpoch = c.Offset, c.Epoch
+		next.SnapshotLost = false
 	}
 	if next.Start >= next.End {
 		next.LastObject = "" // it is about to be deleted

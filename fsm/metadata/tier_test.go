@@ -161,6 +161,21 @@ func TestUploadIsComparedAndSetAndMayBeRepeated(t *testing.T) {
 	require.ErrorIs(t, w.one(upload), ErrStaleBrokerEpoch)
 }
 
+func TestSnapshotIsGivenUpOnlyAtOneRemoteEnd(t *testing.T) {
+	w := newTierWorld(t)
+	p := w.tieredTopic("t")
+	require.NoError(t, w.one(w.remoteChange(p, OpManifest, 10, "a")))
+	lost := w.remoteChange(p, OpSnapshotLost, 10, "")
+	require.NoError(t, w.one(lost))
+	require.NoError(t, w.one(lost))
+	require.NoError(t, w.one(w.remoteChange(p, OpManifest, 10, "b")))
+	require.True(t, w.remote(p).SnapshotLost)
+	require.NoError(t, w.one(w.remoteChange(p, OpManifest, 20, "c")))
+	require.ErrorIs(t, w.one(lost), ErrInvalidUpdate)
+	require.ErrorIs(t, w.one(w.remoteChange(p, OpSnapshotLost, 30, "")), ErrInvalidUpdate)
+	require.False(t, w.remote(p).SnapshotLost)
+}
+
 func TestLogStartAboveRemoteEndMovesIt(t *testing.T) {
 	w := newTierWorld(t)
 	p := w.tieredTopic("t")

@@ -1,6 +1,8 @@
 package partition
 
 import (
+	"errors"
+
 	"cordwood/fsm/metadata"
 	"cordwood/logstore/record"
 )
@@ -17,6 +19,9 @@ import (
 //
 // The same argument lets a follower skip to the remote end (Decision.Tiered). Its position then claims records that it never held, but
 // they are committed and in the store, so neither a commit nor an election that counts on it can lose them.
+
+// ErrSnapshotLost means that the store responds, but the object with the producer snapshot at the remote end is missing or corrupt.
+var ErrSnapshotLost = errors.New("the last object is lost")
 
 // ContinuesRemote reports whether a replica may lead with its log as it is. Otherwise it must restart at the remote end offset.
 func ContinuesRemote(r *metadata.RemoteLog, f Facts) bool {

@@ -107,7 +107,7 @@ func (c *tierChecker) run(ctx context.Context) TierCheck {
 }
 
 func repairable(p dialect.TierProblem) bool {
-	return p.Kind == dialect.TierManifestLost || p.Kind == dialect.TierGap
+	return p.Kind == dialect.TierManifestLost || p.Kind == dialect.TierGap || p.Kind == dialect.TierSnapshotLost
 }
 
 // fail notes an error, which may be nil.

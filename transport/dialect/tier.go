@@ -105,8 +105,9 @@ const (
 	TierManifestLost  = "manifest-lost" // it is missing or corrupt
 	TierObjectMissing = "object-missing"
 	TierObjectCorrupt = "object-corrupt"
-	TierGap           = "gap"         // the leader's local log starts above the remote end
-	TierStoreAhead    = "store-ahead" // the store has records that the partition does not know of
+	TierSnapshotLost  = "snapshot-lost" // the last object is damaged, so no replica can restart at the remote end
+	TierGap           = "gap"           // the leader's local log starts above the remote end
+	TierStoreAhead    = "store-ahead"   // the store has records that the partition does not know of
 )
 
 // ReplicaTiers is the body of TagReplicaTiers. The remote end is read last, so that local retention cannot appear to have passed it.

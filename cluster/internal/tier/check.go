@@ -10,6 +10,7 @@ import (
 	"strings"
 	"time"
 
+	"cordwood/fsm/partition"
 	"cordwood/logstore"
 	"cordwood/logstore/record"
 	"cordwood/logstore/store"
@@ -52,7 +53,7 @@ func (in *Inspector) inspect(ctx context.Context, id record.PartitionID, f func(
 		return err
 	}
 	for range manifestAttempts {
-		p, err := in.t.opt.Replicas.TieredLeader(id)
+		p, err := in.leader(id)
 		if err != nil {
 			return err
 		}
@@ -61,7 +62,7 @@ func (in *Inspector) inspect(ctx context.Context, id record.PartitionID, f func(
 		switch {
 		case err != nil && !isDamage(err):
 			return err
-		case err != nil && in.t.superseded(p):
+		case err != nil && !s.waiting() && in.t.superseded(p):
 			continue
 		}
 		s.lost = err
@@ -69,6 +70,17 @@ func (in *Inspector) inspect(ctx context.Context, id record.PartitionID, f func(
 	}
 	return errors.New("the manifest is replaced faster than it can be read")
 }
+
+// leader also returns a leader that waits, since only a repair may end its wait.
+func (in *Inspector) leader(id record.PartitionID) (Leader, error) {
+	if p, waits := in.t.opt.Replicas.WaitingLeader(id); waits {
+		return p, nil
+	}
+	return in.t.opt.Replicas.TieredLeader(id)
+}
+
+// waiting reports whether the leader has yet to restart at the remote end. It has no log to compare with, and commits no manifest.
+func (s *inspection) waiting() bool { return s.Log == nil }
 
 // confirmed repeats a read that has found damage, which may have happened in transit.
 func confirmed(read func() error) error {
@@ -102,7 +114,7 @@ func (s *inspection) loadManifest(ctx context.Context) error {
 }
 
 // Check runs one step of a check: it examines the objects that end above from, for a few seconds. The first step also examines the
-// manifest, the seam to the local log and the objects that the manifest does not list.
+// manifest, the producer snapshot, the seam to the local log and the objects that the manifest does not list.
 func (in *Inspector) Check(ctx context.Context, id record.PartitionID, q dialect.TierRequest) (*dialect.TierCheck, error) {
 	result := &dialect.TierCheck{}
 	err := in.inspect(ctx, id, func(s *inspection) error {
@@ -110,6 +122,11 @@ func (in *Inspector) Check(ctx context.Context, id record.PartitionID, q dialect
 			result.Problems = append(result.Problems, dialect.TierProblem{Kind: dialect.TierManifestLost, Detail: s.lost.Error()})
 		}
 		if q.From == 0 {
+			if err := s.checkSnapshot(ctx, result); err != nil {
+				return err
+			}
+		}
+		if q.From == 0 && !s.waiting() {
 			if err := s.checkDirectory(ctx, result); err != nil {
 				return err
 			}
@@ -125,6 +142,16 @@ func (in *Inspector) Check(ctx context.Context, id record.PartitionID, q dialect
 		return nil, err
 	}
 	return result, nil
+}
+
+func (s *inspection) checkSnapshot(ctx context.Context, result *dialect.TierCheck) error {
+	err := s.snapshotError(ctx)
+	if !errors.Is(err, partition.ErrSnapshotLost) {
+		return err
+	}
+	detail := fmt.Sprintf("no replica can restart at offset %d: %v", s.Remote.End, err)
+	result.Problems = append(result.Problems, dialect.TierProblem{Kind: dialect.TierSnapshotLost, Detail: detail})
+	return nil
 }
 
 func (s *inspection) checkDirectory(ctx context.Context, result *dialect.TierCheck) error {

@@ -4,13 +4,13 @@
 // # Uploads and deletion
 //
 // Once a second, schedule.go finds the partitions that this node leads and that have work. It decides from memory, so an idle partition
-// makes no store request. A job applies retention and deletes expired objects (retention.go), then uploads one object (upload.go). The
-// controller's node deletes the objects of deleted topics (tombstones.go).
+// makes no store request. A job applies retention and deletes expired objects (retention.go), then uploads one object (upload.go,
+// slots.go). The controller's node deletes the objects of deleted topics (tombstones.go).
 //
 // # Reads
 //
 // A fetch never waits for the store. Tier.Read (read.go) serves it from the chunk cache (cache.go), or queues a download (download.go)
-// that wakes it. Lookups by time and epoch (lookup.go) wait briefly. Manifests and footers have their own cache (index_cache.go).
+// that wakes it. Lookups by time and epoch (lookup.go) wait briefly. Manifests and footers have their own caches (index_cache.go).
 //
 // # Never
 //

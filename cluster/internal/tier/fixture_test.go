@@ -234,6 +234,12 @@ func (f *fixture) TieredLeader(id record.PartitionID) (Leader, error) {
 	return Leader{ID: id, Topic: "t", LeaderEpoch: image.Partition(id).LeaderEpoch, Remote: image.RemoteLog(id), Log: f.logs[id]}, nil
 }
 
+func (f *fixture) WaitingLeader(record.PartitionID) (Leader, bool) { return Leader{}, false }
+
+func (f *fixture) CommitSnapshotLost(_ context.Context, p Leader) error {
+	return f.commit(p, metadata.RemoteLogChange{Op: metadata.OpSnapshotLost, Offset: p.Remote.End})
+}
+
 func (f *fixture) setCommitHook(hook func(apply func() error) error) {
 	f.mu.Lock()
 	defer f.mu.Unlock()

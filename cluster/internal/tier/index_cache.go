@@ -166,7 +166,12 @@ func (t *Tier) manifest(ctx context.Context, r remoteLog, rec *metadata.RemoteLo
 	if rec.Key == "" {
 		return &manifest{}, nil
 	}
-	value, err := t.indexes.get(ctx, rec.Key, func(ctx context.Context) (any, int64, error) {
+	value, err := t.manifests.get(ctx, rec.Key, func(ctx context.Context) (any, int64, error) {
+		release, err := t.manifestReads.acquire(ctx, rec)
+		if err != nil {
+			return nil, 0, err
+		}
+		defer release()
 		m, err := r.readManifest(ctx, path.Base(rec.Key))
 		if err != nil {
 			return nil, 0, err
@@ -181,7 +186,7 @@ func (t *Tier) manifest(ctx context.Context, r remoteLog, rec *metadata.RemoteLo
 
 // footer returns the footer of an object that a manifest lists.
 func (t *Tier) footer(ctx context.Context, r remoteLog, o object) (*logstore.ObjectFooter, error) {
-	value, err := t.indexes.get(ctx, r.key(o.name), func(ctx context.Context) (any, int64, error) {
+	value, err := t.footers.get(ctx, r.key(o.name), func(ctx context.Context) (any, int64, error) {
 		f, err := r.readFooter(ctx, o.name, o.size)
 		if err != nil {
 			return nil, 0, err

@@ -209,7 +209,7 @@ func (t *Tier) EpochEnd(
 
 // CachedEpochAt returns the leader epoch of a remote offset, or record.NoEpoch if that would take a store request.
 func (t *Tier) CachedEpochAt(rec *metadata.RemoteLog, offset int64) int32 {
-	if m, ok := t.indexes.peek(rec.Key).(*manifest); ok && offset < rec.End {
+	if m, ok := t.manifests.peek(rec.Key).(*manifest); ok && offset < rec.End {
 		if i := m.epochIndex(offset); i >= 0 {
 			return m.epochs[i].Epoch
 		}

@@ -22,6 +22,8 @@ const (
 	manifestVersion  = 1
 	manifestCRCSize  = 4
 	maxManifestBytes = 64 << 20 // about 600,000 objects
+
+	encodedObjectBytes = 96 // with a leader epoch of one digit
 )
 
 var errCorruptManifest = errors.New("the manifest is corrupt")
@@ -72,6 +74,12 @@ func (m *manifest) find(offset int64) int {
 	return sort.Search(len(m.objects), func(i int) bool { return m.objects[i].end > offset })
 }
 
+// holds reports whether an object has offset.
+func (m *manifest) holds(offset int64) bool {
+	i := m.find(offset)
+	return i < len(m.objects) && m.objects[i].base <= offset
+}
+
 // epochIndex returns the index of the epoch that holds offset, or -1.
 func (m *manifest) epochIndex(offset int64) int {
 	return sort.Search(len(m.epochs), func(i int) bool { return m.epochs[i].Start > offset }) - 1
@@ -96,7 +104,8 @@ func (m *manifest) memory() int64 { return int64(256 + 128*len(m.objects) + 16*l
 
 // encode includes the manifest's own key, so that a reader notices one that is misplaced.
 func (m *manifest) encode(key string) []byte {
-	b := kbin.AppendInt16([]byte(manifestMagic), manifestVersion)
+	b := append(make([]byte, 0, 256+encodedObjectBytes*len(m.objects)), manifestMagic...)
+	b = kbin.AppendInt16(b, manifestVersion)
 	b = kbin.AppendString(b, key)
 	b = kbin.AppendUint32(b, uint32(len(m.objects)))
 	for _, o := range m.objects {
@@ -128,7 +137,7 @@ func decodeManifest(b []byte, key string) (*manifest, error) {
 	if written := r.String(); written != key {
 		return nil, fmt.Errorf("%w: it was written as %q", errCorruptManifest, written)
 	}
-	m := &manifest{}
+	m := &manifest{objects: make([]object, 0, len(b)/encodedObjectBytes)}
 	for n := r.Uint32(); n > 0 && r.Ok(); n-- {
 		m.objects = append(m.objects, object{
 			name: r.String(), base: r.Int64(), end: r.Int64(), size: r.Int64(), dataBytes: r.Int64(), maxTimestamp: r.Int64(),

@@ -59,7 +59,7 @@ func (in *Inspector) DeleteOrphans(ctx context.Context, id record.PartitionID) (
 		switch {
 		case s.t.image().TierDeletionPaused():
 			return fmt.Errorf("%w: %w", ErrRefused, errDeletionPaused)
-		case s.lost != nil || s.t.hasGap(s.Leader):
+		case s.lost != nil || s.waiting() || s.t.hasGap(s.Leader):
 			return fmt.Errorf("%w: the remote log needs a repair first", ErrRefused)
 		}
 		entries, err := s.dir.store.List(ctx, s.dir.dir)

@@ -124,16 +124,11 @@ func (t *Tier) currentManifest(ctx context.Context, log logKey) (*manifest, erro
 
 // locate implements locateChunk, and records the outcome of the download.
 func (t *Tier) locate(ctx context.Context, log logKey, offset int64) (chunkLocation, error) {
-	m, err := t.currentManifest(ctx, log)
+	objects, err := t.objectsFrom(ctx, log, offset)
 	if err != nil {
 		return chunkLocation{}, t.readFailed(log, offset, err)
 	}
-	r := t.remoteLog(log.logID, log.id.Partition)
-	i := m.find(offset)
-	if i == len(m.objects) || m.objects[i].base > offset {
-		return chunkLocation{}, t.readFailed(log, offset, gapError(r, offset))
-	}
-	o := m.objects[i]
+	r, o := t.remoteLog(log.logID, log.id.Partition), objects[0]
 	f, err := t.footer(ctx, r, o)
 	if err != nil {
 		return chunkLocation{}, t.readFailed(log, offset, err)
@@ -153,7 +148,7 @@ func (t *Tier) locate(ctx context.Context, log logKey, offset int64) (chunkLocat
 		})
 		return chunk, nil
 	}
-	return chunkLocation{info: info, object: r.key(o.name), following: following(f.Chunks[j+1:], m.objects[i+1:]), download: download}, nil
+	return chunkLocation{info: info, object: r.key(o.name), following: following(f.Chunks[j+1:], objects[1:]), download: download}, nil
 }
 
 func gapError(r remoteLog, offset int64) error {

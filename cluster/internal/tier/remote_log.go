@@ -10,9 +10,7 @@ import (
 	"strconv"
 	"strings"
 
-	"cordwood/fsm/metadata"
 	"cordwood/logstore"
-	"cordwood/logstore/record"
 	"cordwood/logstore/store"
 )
 
@@ -204,21 +202,4 @@ func (r remoteLog) verifyChunks(ctx context.Context, name string, chunks []logst
 		b = b[n:]
 	}
 	return nil
-}
-
-// ProducerSnapshot returns the producer state at the remote end, for a replica that restarts there. It does not need the manifest.
-func (t *Tier) ProducerSnapshot(ctx context.Context, id record.PartitionID, rec *metadata.RemoteLog) ([]byte, error) {
-	r, name := t.remoteLog(rec.ID, id.Partition), path.Base(rec.LastObject)
-	size, err := r.readSize(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	f, err := r.readFooter(ctx, name, size)
-	if err != nil {
-		return nil, err
-	}
-	if f.End != rec.End {
-		return nil, r.named(name, fmt.Errorf("%w: it ends at offset %d instead of %d", logstore.ErrCorruptObject, f.End, rec.End))
-	}
-	return r.readSnapshot(ctx, name, f)
 }

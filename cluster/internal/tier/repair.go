@@ -27,7 +27,8 @@ type chains struct {
 	byBase map[int64][]string // their names
 }
 
-// Repair rebuilds a lost manifest, and closes a gap between the remote end and the local log. It describes what it did.
+// Repair rebuilds a lost manifest, and closes a gap between the remote end and the local log. It describes what it did. If the last
+// object is lost, the first call only gives up its producer snapshot.
 //
 // It trusts only the committed record and the footers. The record names the last committed object, so following predecessors from there
 // finds exactly the objects that the lost manifest listed, and no failed upload. Forwards there may be several successors, but each holds
@@ -35,7 +36,11 @@ type chains struct {
 // the local log wherever they meet. The log start offset never changes: giving up records is the operator's decision.
 func (in *Inspector) Repair(ctx context.Context, id record.PartitionID) (string, error) {
 	var done []string
-	err := in.inspect(ctx, id, func(s *inspection) error {
+	err := in.inspect(ctx, id, func(s *inspection) (err error) {
+		done, err = s.giveUpSnapshot(ctx)
+		if err != nil || len(done) > 0 || s.waiting() {
+			return err
+		}
 		gap := s.t.hasGap(s.Leader)
 		if s.lost == nil && !gap {
 			return nil
@@ -61,7 +66,7 @@ func (in *Inspector) Repair(ctx context.Context, id record.PartitionID) (string,
 			m = m.extended(links)
 			done = append(done, fmt.Sprintf("added offsets %d to %d from %d objects", s.Remote.End, links[len(links)-1].end-1, len(links)))
 		}
-		return s.t.commitManifest(ctx, s.Leader, m)
+		return s.t.commitManifest(ctx, s.Leader, func() (*manifest, error) { return m, nil })
 	})
 	if err != nil || len(done) == 0 {
 		return "", err

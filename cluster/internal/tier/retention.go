@@ -120,7 +120,7 @@ func (t *Tier) deleteExpired(ctx context.Context, p Leader) error {
 	if err := t.removeAll(ctx, keys); err != nil {
 		return err
 	}
-	return t.commitManifest(ctx, p, m.withoutOldest(len(expired)))
+	return t.changeManifest(ctx, p, func(m *manifest) *manifest { return m.withoutOldest(len(keys)) })
 }
 
 // removeAll deletes keys from a store that it first identifies. It stops at an error.

@@ -15,6 +15,7 @@ import (
 const (
 	scanInterval = time.Second
 	maxJobs      = 64 // most of them wait for an upload slot or for their commit
+	maxRetries   = 12 // jobs of partitions whose last one has failed, and which may hang again
 	minBackoff   = time.Second
 	maxBackoff   = 16 * time.Second
 )
@@ -58,16 +59,37 @@ func (t *Tier) due(p Leader, backlog logstore.Backlog) (w work) {
 
 // scheduler starts at most one job per partition. Only Tier.schedule's goroutine uses it.
 type scheduler struct {
-	scans   uint64
-	queue   []record.PartitionID
-	running int
-	done    chan record.PartitionID // receives the partition of each job that ends
-	jobs    sync.WaitGroup
+	scans          uint64
+	fresh, retries lane
+	done           chan endedJob
+	jobs           sync.WaitGroup
+}
+
+// lane runs a limited number of jobs, in order. Retries have their own, so that failing partitions cannot take the turns of the others.
+type lane struct {
+	queue          []record.PartitionID
+	running, limit int
+}
+
+type endedJob struct {
+	id   record.PartitionID
+	lane *lane
+}
+
+// enqueue adds a partition that needs a job to its lane.
+func (t *Tier) enqueue(s *scheduler, id record.PartitionID) {
+	l := &s.fresh
+	t.update(id, func(state *partitionState) {
+		if state.backoff > 0 {
+			l = &s.retries
+		}
+	})
+	l.queue = append(l.queue, id)
 }
 
 // schedule runs jobs until ctx ends. A partition with more work goes to the back of the queue, so that none starves.
 func (t *Tier) schedule(ctx context.Context) {
-	s := &scheduler{done: make(chan record.PartitionID, maxJobs)}
+	s := &scheduler{fresh: lane{limit: maxJobs}, retries: lane{limit: maxRetries}, done: make(chan endedJob, maxJobs+maxRetries)}
 	defer s.jobs.Wait()
 	tick := time.NewTicker(scanInterval)
 	defer tick.Stop()
@@ -80,16 +102,19 @@ func (t *Tier) schedule(ctx context.Context) {
 			t.chunks.sweep()
 		case <-t.rescan:
 			t.scan(s)
-		case id := <-s.done:
-			s.running--
+		case job := <-s.done:
+			id := job.id
+			job.lane.running--
 			t.update(id, func(state *partitionState) { state.cancel = nil })
 			if p, err := t.opt.Replicas.TieredLeader(id); err == nil && t.observe(p, p.Log.Backlog(p.Remote.End), s.scans) {
-				s.queue = append(s.queue, id)
+				t.enqueue(s, id)
 			}
 		}
-		for s.running < maxJobs && len(s.queue) > 0 {
-			t.startJob(ctx, s, s.queue[0])
-			s.queue = s.queue[1:]
+		for _, l := range []*lane{&s.fresh, &s.retries} {
+			for l.running < l.limit && len(l.queue) > 0 {
+				t.startJob(ctx, s, l, l.queue[0])
+				l.queue = l.queue[1:]
+			}
 		}
 	}
 }
@@ -112,8 +137,8 @@ func (t *Tier) leaders() iter.Seq[Leader] {
 // scan queues the partitions that have work, and forgets those that this node no longer leads.
 func (t *Tier) scan(s *scheduler) {
 	s.scans++
-	queued := make(map[record.PartitionID]bool, len(s.queue))
-	for _, id := range s.queue {
+	queued := map[record.PartitionID]bool{}
+	for _, id := range slices.Concat(s.fresh.queue, s.retries.queue) {
 		queued[id] = true
 	}
 	var pending int64
@@ -123,7 +148,7 @@ func (t *Tier) scan(s *scheduler) {
 			pending += backlog.ReadyBytes
 		}
 		if t.observe(p, backlog, s.scans) && !queued[p.ID] {
-			s.queue = append(s.queue, p.ID)
+			t.enqueue(s, p.ID)
 		}
 	}
 	t.counts.pendingBytes.Store(pending)
@@ -139,7 +164,9 @@ func (t *Tier) scan(s *scheduler) {
 			delete(t.partitions, id)
 		}
 	}
-	s.queue = slices.DeleteFunc(s.queue, func(id record.PartitionID) bool { return t.partitions[id] == nil })
+	forgotten := func(id record.PartitionID) bool { return t.partitions[id] == nil }
+	s.fresh.queue = slices.DeleteFunc(s.fresh.queue, forgotten)
+	s.retries.queue = slices.DeleteFunc(s.retries.queue, forgotten)
 }
 
 // uploads reports whether the topic's configs allow uploads.
@@ -171,18 +198,18 @@ func (t *Tier) observe(p Leader, backlog logstore.Backlog, scan uint64) bool {
 	return needed && state.cancel == nil && !now.Before(state.retryAt)
 }
 
-func (t *Tier) startJob(ctx context.Context, s *scheduler, id record.PartitionID) {
+func (t *Tier) startJob(ctx context.Context, s *scheduler, l *lane, id record.PartitionID) {
 	t.update(id, func(state *partitionState) {
 		if state.cancel != nil {
 			return
 		}
 		ctx, cancel := context.WithCancel(ctx)
 		state.cancel, state.retentionAt = cancel, time.Now()
-		s.running++
+		l.running++
 		s.jobs.Go(func() {
 			defer cancel()
 			t.runJob(ctx, id)
-			s.done <- id
+			s.done <- endedJob{id, l}
 		})
 	})
 }

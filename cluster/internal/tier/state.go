@@ -146,6 +146,6 @@ func (t *Tier) Counters() Counters {
 		UploadedBytes: c.uploadedBytes.Load(), UploadedObjects: c.uploadedObjects.Load(), UploadErrors: c.uploadErrors.Load(),
 		DownloadedBytes: c.downloadedBytes.Load(), ReadErrors: c.readErrors.Load(),
 		DeletedObjects: c.deletedObjects.Load(), DeleteErrors: c.deleteErrors.Load(),
-		CacheBytes: t.chunks.size() + t.indexes.size() + t.nextRecords.size(),
+		CacheBytes: t.chunks.size() + t.manifests.size() + t.footers.size() + t.nextRecords.size(),
 	}
 }

@@ -20,7 +20,7 @@ type Leader struct {
 	Topic       string
 	LeaderEpoch int32
 	Remote      *metadata.RemoteLog
-	Log         *logstore.Log
+	Log         *logstore.Log // nil from Replicas.WaitingLeader
 }
 
 // Replicas is the node's replica manager. A commit is fenced by the leader epoch, and returns nil once this node's image shows it. After
@@ -28,6 +28,10 @@ type Leader struct {
 type Replicas interface {
 	// TieredLeader returns an error unless this node leads the partition and it is tiered.
 	TieredLeader(id record.PartitionID) (Leader, error)
+	// WaitingLeader returns false unless this node is elected, and waits to restart at the remote end.
+	WaitingLeader(id record.PartitionID) (Leader, bool)
+	// CommitSnapshotLost gives up the producer snapshot at the end of p.Remote. A waiting leader may do that too.
+	CommitSnapshotLost(ctx context.Context, p Leader) error
 	// CommitManifest replaces the manifest and the remote end of p.Remote.
 	CommitManifest(ctx context.Context, p Leader, end int64, endEpoch int32, next metadata.Manifest) error
 	// CommitLogStart raises the log start offset.
@@ -66,7 +70,8 @@ type Tier struct {
 	stop context.CancelFunc
 
 	chunks      *chunkCache
-	indexes     *indexCache // manifests and footers
+	manifests   *indexCache
+	footers     *indexCache // and windows of manifests; see objectsFrom
 	nextRecords *indexCache // see NextRecord
 	// impatientUntil is set when a lookup has timed out; see Tier.lookup.
 	impatientUntil atomic.Pointer[time.Time]
@@ -74,8 +79,10 @@ type Tier struct {
 	identity    atomic.Pointer[identityState]
 	reprobe     loop.Waker
 	rescan      loop.Waker
-	uploadSlots chan struct{}
+	uploadSlots uploadSlots
 	counts      counts
+
+	manifestReads, manifestWrites manifestBudget // separate, because a write begins with a read
 
 	mu             sync.Mutex // guards the following, with the values of the map; never held over I/O
 	partitions     map[record.PartitionID]*partitionState
@@ -86,13 +93,15 @@ type Tier struct {
 func New(opt Options) *Tier {
 	t := &Tier{
 		opt: opt, logLimit: loop.NewLogLimiter(time.Minute), reprobe: loop.NewWaker(), rescan: loop.NewWaker(),
-		uploadSlots: make(chan struct{}, maxUploads), partitions: map[record.PartitionID]*partitionState{},
+		uploadSlots: newUploadSlots(), manifestReads: newManifestBudget(), manifestWrites: newManifestBudget(),
+		partitions: map[record.PartitionID]*partitionState{},
 	}
 	t.ctx, t.stop = context.WithCancel(context.Background())
-	indexBytes, nextRecordBytes := opt.CacheBytes/8, opt.CacheBytes/16
-	t.nextRecords = newIndexCache(t.ctx, nextRecordBytes)
-	t.indexes = newIndexCache(t.ctx, indexBytes)
-	t.chunks = newChunkCache(t.ctx, opt.CacheBytes-indexBytes-nextRecordBytes, t.locate)
+	share := opt.CacheBytes / 32
+	t.nextRecords = newIndexCache(t.ctx, share)
+	t.footers = newIndexCache(t.ctx, 2*share)
+	t.manifests = newIndexCache(t.ctx, 3*share)
+	t.chunks = newChunkCache(t.ctx, 26*share, t.locate)
 	t.identity.Store(&identityState{err: errNotProbed, since: time.Now()})
 	return t
 }
@@ -106,7 +115,8 @@ func (t *Tier) Run(ctx context.Context) {
 	t.stop()
 	loops.Wait()
 	t.chunks.wait()
-	t.indexes.wait()
+	t.manifests.wait()
+	t.footers.wait()
 	t.nextRecords.wait()
 }
 

@@ -13,7 +13,6 @@ import (
 )
 
 const (
-	maxUploads     = 4 // objects that a node sends at the same time
 	maxObjectBytes = 1 << 30
 	// retentionSteps limits an object to this fraction of the retention, because retention deletes whole objects.
 	retentionSteps = 8
@@ -37,8 +36,7 @@ var errDeletionPaused = errors.New("deletion is paused until `cordwood tier resu
 // at worst an object and a manifest that nothing refers to.
 func (t *Tier) upload(ctx context.Context, p Leader) error {
 	r := t.remoteLog(p.Remote.ID, p.ID.Partition)
-	m, err := t.manifest(ctx, r, p.Remote)
-	if err != nil {
+	if _, err := t.manifest(ctx, r, p.Remote); err != nil { // without it the object would be sent in vain
 		return err
 	}
 	name := newName(p.Remote.End, p.LeaderEpoch, objectKind)
@@ -47,7 +45,7 @@ func (t *Tier) upload(ctx context.Context, p Leader) error {
 		return nil
 	}
 	if err == nil {
-		err = t.commitManifest(ctx, p, m.with(name, source.Size(), source.Footer))
+		err = t.changeManifest(ctx, p, func(m *manifest) *manifest { return m.with(name, source.Size(), source.Footer) })
 	}
 	if err != nil {
 		t.discard(ctx, p, r.key(name), err)
@@ -61,12 +59,12 @@ func (t *Tier) upload(ctx context.Context, p Leader) error {
 
 // putObject writes an object that starts at the remote end, and verifies it.
 func (t *Tier) putObject(ctx context.Context, p Leader, r remoteLog, name string) (*logstore.ObjectSource, error) {
-	select {
-	case t.uploadSlots <- struct{}{}:
-		defer func() { <-t.uploadSlots }()
-	case <-ctx.Done():
-		return nil, ctx.Err()
+	slot, err := t.uploadSlots.acquire(ctx)
+	if err != nil {
+		return nil, err
 	}
+	defer slot.release()
+	r.store = slotStore{r.store, slot}
 	source, err := p.Log.NewObject(objectSpec(p, r.key(name)))
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errLocalLog, err)
@@ -95,41 +93,68 @@ func objectSpec(p Leader, key string) logstore.ObjectSpec {
 	return spec
 }
 
-// commitManifest stores m, commits it in place of p.Remote's manifest, and deletes that one. If m reaches further, its end becomes the
-// remote end.
-func (t *Tier) commitManifest(ctx context.Context, p Leader, m *manifest) error {
-	r := t.remoteLog(p.Remote.ID, p.ID.Partition)
-	var next metadata.Manifest
-	var err error
-	if len(m.objects) > 0 {
-		var name string
-		name, err = r.writeManifest(ctx, m, p.LeaderEpoch)
-		next = m.summary(r, name)
-	}
+// changeManifest is commitManifest for a change of p.Remote's manifest.
+func (t *Tier) changeManifest(ctx context.Context, p Leader, change func(*manifest) *manifest) error {
+	return t.commitManifest(ctx, p, func() (*manifest, error) {
+		m, err := t.manifest(ctx, t.remoteLog(p.Remote.ID, p.ID.Partition), p.Remote)
+		if err != nil {
+			return nil, err
+		}
+		return change(m), nil
+	})
+}
+
+// commitManifest stores the manifest that build returns, commits it in place of p.Remote's, and deletes that one. If it reaches further,
+// its end becomes the remote end.
+func (t *Tier) commitManifest(ctx context.Context, p Leader, build func() (*manifest, error)) error {
+	next, err := t.storeManifest(ctx, p, build)
 	if err == nil {
 		err = t.checkIdentity(ctx)
 	}
 	if err == nil {
-		err = t.commitStored(ctx, p, m, next)
+		err = t.commit(ctx, p, func(ctx context.Context) error {
+			return t.opt.Replicas.CommitManifest(ctx, p, next.end, next.endEpoch, next.Manifest)
+		})
 	}
 	if err != nil {
 		t.discard(ctx, p, next.Key, err)
 		return err
 	}
-	t.indexes.drop(p.Remote.Key)
+	t.manifests.drop(p.Remote.Key)
 	t.removeUnused(ctx, p.Remote.Key)
 	return nil
 }
 
-func (t *Tier) commitStored(ctx context.Context, p Leader, m *manifest, next metadata.Manifest) error {
-	end, endEpoch := p.Remote.End, p.Remote.EndEpoch
-	if n := len(m.objects); n > 0 {
-		t.indexes.put(next.Key, m, m.memory())
-		if m.objects[n-1].end > end {
-			end, endEpoch = m.objects[n-1].end, m.epochs[len(m.epochs)-1].Epoch
-		}
+// storedManifest is all that a job keeps of a manifest while it waits for the commit.
+type storedManifest struct {
+	metadata.Manifest
+	end      int64
+	endEpoch int32
+}
+
+// storeManifest returns the key even if the write fails.
+func (t *Tier) storeManifest(ctx context.Context, p Leader, build func() (*manifest, error)) (storedManifest, error) {
+	next := storedManifest{end: p.Remote.End, endEpoch: p.Remote.EndEpoch}
+	release, err := t.manifestWrites.acquire(ctx, p.Remote)
+	if err != nil {
+		return next, err
 	}
-	return t.commit(ctx, p, func(ctx context.Context) error { return t.opt.Replicas.CommitManifest(ctx, p, end, endEpoch, next) })
+	defer release()
+	m, err := build()
+	if err != nil || len(m.objects) == 0 {
+		return next, err
+	}
+	r := t.remoteLog(p.Remote.ID, p.ID.Partition)
+	name, err := r.writeManifest(ctx, m, p.LeaderEpoch)
+	next.Manifest = m.summary(r, name)
+	if err != nil {
+		return next, err
+	}
+	t.manifests.put(next.Key, m, m.memory())
+	if end := m.objects[len(m.objects)-1].end; end > next.end {
+		next.end, next.endEpoch = end, m.epochs[len(m.epochs)-1].Epoch
+	}
+	return next, nil
 }
 
 // commit bounds a call to the controller, and lets Status see that it is waiting.
@@ -151,7 +176,7 @@ func (t *Tier) discard(ctx context.Context, p Leader, key string, cause error) {
 	if errors.Is(cause, errCommit) && current != nil && current.ID == p.Remote.ID {
 		return
 	}
-	t.indexes.drop(key)
+	t.manifests.drop(key)
 	t.removeUnused(ctx, key)
 }
 

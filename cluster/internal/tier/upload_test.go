@@ -4,7 +4,10 @@ import (
 	"context"
 	"fmt"
 	"maps"
+	"path"
+	"slices"
 	"strings"
+	"sync"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -12,6 +15,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/cluster/loop"
 	"cordwood/fsm/metadata"
 	"cordwood/logstore"
 	"cordwood/logstore/record"
@@ -159,6 +163,46 @@ func TestHungUploadDoesNotBlockOtherPartitions(t *testing.T) {
 	})
 }
 
+func TestFailingPartitionsLeaveRoomForTheOthers(t *testing.T) {
+	const failing, timeout = 2 * maxJobs, 30 * time.Second
+	withFixture(t, func(t *testing.T, f *fixture) {
+		healthy := f.createTopic("healthy", 255)
+		logID := healthy.remote().ID
+		var mu sync.Mutex
+		attempts := map[string]int{}
+		f.store.setHook(func(ctx context.Context, op, key string) error {
+			if op != "put" || strings.Contains(key, logID) {
+				return nil
+			}
+			mu.Lock()
+			attempts[path.Dir(key)]++
+			mu.Unlock()
+			loop.Sleep(ctx, timeout)
+			return errInjected
+		})
+		for i := range byte(maxUploads) {
+			f.createTopic(fmt.Sprint("hung", i), i+1).addSegment(100, 1)
+		}
+		time.Sleep(scanInterval + stalledAfter)
+		healthy.addObject(100, 1)
+
+		for i := byte(maxUploads); i < failing; i++ {
+			f.createTopic(fmt.Sprint("hung", i), i+1).addSegment(100, 1)
+		}
+		time.Sleep(30 * timeout)
+		for range 20 {
+			healthy.addSegment(100, 1)
+			time.Sleep(scanInterval + maxRetries/maxUploads*stalledAfter)
+			synctest.Wait()
+			require.Equal(t, healthy.log.EndOffset(), healthy.remote().End)
+		}
+		mu.Lock()
+		defer mu.Unlock()
+		require.Len(t, attempts, failing)
+		require.Greater(t, slices.Min(slices.Collect(maps.Values(attempts))), 1, "every partition is retried")
+	})
+}
+
 func TestRetention(t *testing.T) {
 	const hour, batch = 3600_000, 170
 	tests := []struct {
@@ -210,6 +254,17 @@ func TestRecordsWithoutTimestampsAgeFromTheirUpload(t *testing.T) {
 		p.configure(func(c *logstore.LogConfig) { c.RetentionMS = 3 * maxBackoff.Milliseconds() })
 		settle()
 		require.Zero(t, p.remote().Start)
+		settle()
+		require.EqualValues(t, 1, p.remote().Start)
+	})
+}
+
+func TestRecordsWithoutTimestampsShareNoObjectWithOldOnes(t *testing.T) {
+	withFixture(t, func(t *testing.T, f *fixture) {
+		p := f.createTopic("t", 1)
+		p.addSegment(100, 1)
+		p.addObject(100, record.NoTimestamp)
+		p.configure(func(c *logstore.LogConfig) { c.RetentionMS = time.Hour.Milliseconds() })
 		settle()
 		require.EqualValues(t, 1, p.remote().Start)
 	})

@@ -1,0 +1,106 @@
+package tier
+
+import (
+	"context"
+	"io"
+	"sync"
+	"time"
+
+	"cordwood/logstore/store"
+)
+
+const (
+	maxUploads        = 4  // objects that a node sends at the same time
+	maxStalledUploads = 16 // more than maxRetries, so that partitions that keep failing leave room
+	stalledAfter      = 3 * time.Second
+)
+
+// uploadSlots limits concurrent uploads. One that makes no progress moves to a stalled slot and goes on there, so that it does not keep
+// other partitions waiting until tier.timeout.
+type uploadSlots struct{ active, stalled chan struct{} }
+
+func newUploadSlots() uploadSlots {
+	return uploadSlots{active: make(chan struct{}, maxUploads), stalled: make(chan struct{}, maxStalledUploads)}
+}
+
+// uploadSlot belongs to one upload.
+type uploadSlot struct {
+	slots uploadSlots
+
+	mu    sync.Mutex
+	held  chan struct{} // one of slots; nil after release
+	timer *time.Timer   // nil before the first progress
+}
+
+func (s uploadSlots) acquire(ctx context.Context) (*uploadSlot, error) {
+	select {
+	case s.active <- struct{}{}:
+		return &uploadSlot{slots: s, held: s.active}, nil
+	case <-ctx.Done():
+		return nil, ctx.Err()
+	}
+}
+
+// progress starts the time after which the upload counts as stalled anew.
+func (u *uploadSlot) progress() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	switch {
+	case u.held != u.slots.active:
+	case u.timer == nil:
+		u.timer = time.AfterFunc(stalledAfter, u.stall)
+	default:
+		u.timer.Reset(stalledAfter)
+	}
+}
+
+func (u *uploadSlot) stall() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.held != u.slots.active {
+		return
+	}
+	select {
+	case u.slots.stalled <- struct{}{}:
+		<-u.held
+		u.held = u.slots.stalled
+	default:
+		u.timer.Reset(stalledAfter)
+	}
+}
+
+func (u *uploadSlot) release() {
+	u.mu.Lock()
+	defer u.mu.Unlock()
+	if u.timer != nil {
+		u.timer.Stop()
+	}
+	<-u.held
+	u.held = nil
+}
+
+// slotStore reports the progress of an upload and of its verification to its slot.
+type slotStore struct {
+	store.Store
+	slot *uploadSlot
+}
+
+func (s slotStore) PutFrom(ctx context.Context, key string, source io.ReaderAt, size int64) error {
+	s.slot.progress()
+	return s.Store.PutFrom(ctx, key, slotSource{source, s.slot}, size)
+}
+
+func (s slotStore) GetRange(ctx context.Context, key string, position, size int64) ([]byte, error) {
+	s.slot.progress()
+	return s.Store.GetRange(ctx, key, position, size)
+}
+
+type slotSource struct {
+	io.ReaderAt
+	slot *uploadSlot
+}
+
+func (s slotSource) ReadAt(b []byte, position int64) (int, error) {
+	s.slot.progress()
+	return s.ReaderAt.ReadAt(b, position)
+}
