@@ -97,6 +97,58 @@ func TestTierUncleanLeaderContinuesAtRemoteEnd(t *testing.T) {
 	require.Equal(t, want, c.CommittedValues("orders"))
 }
 
+// The second unclean leader has a longer log than the store, with other records.
+func TestTierDivergentLeaderAdoptsTheRemoteEpochs(t *testing.T) {
+	e2e.OptIn(t, "tiering")
+	c := startTiered(t, 3)
+	c.createTiered("orders", 1, "min.insync.replicas=1")
+	c.move("orders", "1,2")
+	c.fill("orders", "a")
+	c.AlterConfig("orders", "local.retention.ms", "-2")
+	c.AwaitMetadata()
+	replace := func(stopped, next *harness.Node) {
+		e2e.StopNodes(t, stopped)
+		e2e.StartNode(t, next)
+		c.elect("orders", next, "--unclean", "--accept-loss", "0")
+	}
+	e2e.StopNodes(t, c.Node(2))
+	c.Send("orders", 0, "lost", "lost", "lost", "lost")
+	lostEpoch := c.offsetAt("orders", 0, partition.LatestTimestamp).LeaderEpoch
+	replace(c.Node(1), c.Node(2))
+	c.AlterConfig("orders", "local.retention.ms", "1")
+	c.fill("orders", "b")
+	c.fill("orders", "c")
+	replace(c.Node(2), c.Node(1))
+	c.Send("orders", 0, "d")
+	require.Equal(t, []string{"0:a", "1:b", "2:c", "3:d"}, c.CommittedValues("orders"))
+
+	consumer := c.ManualClient(kgo.ConsumePartitions(map[string]map[int32]kgo.Offset{
+		"orders": {0: kgo.NewOffset().At(3).WithEpoch(lostEpoch)},
+	}))
+	var loss *kgo.ErrDataLoss
+	require.ErrorAs(t, consumer.PollFetches(e2e.Context(t, e2e.LongWait)).Err(), &loss)
+	require.EqualValues(t, 1, loss.ResetTo)
+}
+
+func TestTierServesAConsumerWhoseRackHasAFollower(t *testing.T) {
+	e2e.OptIn(t, "tiering")
+	c := &tieredCluster{t: t, store: t.TempDir()}
+	c.Cluster = e2e.Start(t, 3, harness.Options{Rack: func(node int) string { return fmt.Sprint("rack", node) }, Settings: fmt.Sprintf(
+		"tier: { url: %q }\nreplication: { replica_selector: rack }\nstorage: { retention_check_interval: 1s }", c.store)})
+	c.createTiered("orders", 1)
+	follower := c.Others(c.Leader("orders", 0))[0]
+	c.fill("orders", "remote")
+	e2e.AwaitEqual(t, []string{segmentName(1)}, func() []string { return localSegments(t, follower, "orders") })
+	c.AlterConfig("orders", "local.retention.ms", "-2")
+	c.AwaitMetadata()
+	c.Send("orders", 0, "local")
+	consumer := c.consumerAt("orders", 0, kgo.Rack(fmt.Sprint("rack", follower.ID)))
+	for range 3 { // it seeks back while it reads from the follower
+		require.Equal(t, []string{"remote", "local"}, poll(t, consumer, 2))
+		consumer.SetOffsets(map[string]map[int32]kgo.EpochOffset{"orders": {0: {Epoch: -1}}})
+	}
+}
+
 func TestTierIsEnabledAndDisabledOnALiveTopic(t *testing.T) {
 	e2e.OptIn(t, "tiering")
 	c := startTiered(t, 3)

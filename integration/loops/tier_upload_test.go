@@ -31,7 +31,7 @@ type tieredOnS3 struct {
 	fault  atomic.Pointer[s3Fault]
 }
 
-func startTieredOnS3(t *testing.T, nodes int) *tieredOnS3 {
+func startTieredOnS3(t *testing.T, nodes int, settings ...string) *tieredOnS3 {
 	if _, err := exec.LookPath(*minioBinary); err != nil {
 		t.Skip("SKIPPED: no MinIO")
 	}
@@ -49,8 +49,8 @@ func startTieredOnS3(t *testing.T, nodes int) *tieredOnS3 {
 		proxy.CloseClientConnections()
 		proxy.Close()
 	})
-	c.tieredCluster = startTieredAt(t, nodes, "s3://backups/tier",
-		fmt.Sprintf("s3: { endpoint: %q, credentials_file: %q }", proxy.URL, e2e.SecretFile(t, credentialsText(s3Secret))))
+	s3 := fmt.Sprintf("s3: { endpoint: %q, credentials_file: %q }", proxy.URL, e2e.SecretFile(t, credentialsText(s3Secret)))
+	c.tieredCluster = startTieredAt(t, nodes, "s3://backups/tier", append(settings, s3)...)
 	return c
 }
 
