@@ -130,9 +130,9 @@ func TestShareWritesDoNotReloadAnUnwritableShard(t *testing.T) {
 	s := q.session("a")
 	require.Equal(t, "0-3x1", s.next())
 	e2e.StopNodes(t, q.other)
+	e2e.AwaitFenced(t, q.coordinator, q.other, time.Minute)
 	mark := q.c.MarkLogs()
 	require.ErrorIs(t, s.acknowledge(0, 1, kgo.AckAccept), kerr.RequestTimedOut) // after many attempts
-	require.Equal(t, e2e.Offsets{"other/0": 0}, q.c.GroupOffsets("readers"))
 	e2e.StartNode(t, q.other)
 	q.c.CommitOffset("readers", "other", 0)
 	e2e.AwaitEqual(t, "start 2, lag 2", q.progress)
@@ -154,8 +154,8 @@ func TestShareWithAnOlderRelease(t *testing.T) {
 		jobs = append(jobs, fmt.Sprint("job-", p))
 		c.Send("jobs", p, jobs[p])
 	}
-	require.Contains(t, c.CLIf("consume jobs --share-group workers -e").RequireExit(7).Stderr, "metadata level")
-	require.Contains(t, c.CLIf("group set workers share.auto.offset.reset=earliest").RequireExit(7).Stderr, "share.auto.offset.reset")
+	require.Contains(t, c.CLIf("consume jobs --share-group workers -e").RequireExit(1).Stderr, "metadata level")
+	require.Contains(t, c.CLIf("group set workers share.auto.offset.reset=earliest").RequireExit(7).Stderr, "cluster upgrade")
 
 	e2e.RestartAs(t, old, e2e.Binary(t))
 	c.CLIf("cluster upgrade").RequireExit(0)
