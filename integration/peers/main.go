@@ -52,6 +52,13 @@ type options struct {
 }
 
 func main() {
+	if spec := os.Getenv(committerVariable); spec != "" {
+		if err := serveCommitter(spec, os.Stdin, os.Stdout); err != nil {
+			fmt.Fprintln(os.Stderr, err)
+			os.Exit(1)
+		}
+		return
+	}
 	opt := options{txnWarmup: 45 * time.Second, txnSample: 3 * time.Second, openTxns: 10000}
 	mb := flag.Int64("mb", 1000,
 		"MB to write in each round, with acks=all and again with acks=1; -share-groups and -tiering: to each topic, by default 2000")

@@ -57,7 +57,10 @@ func (o *options) applyTargetMode(given []string, mode string, ownFlags ...strin
 	if !slices.Contains(given, "systems") {
 		o.fixedRate.systems = targetSystems
 	}
-	if !slices.Contains(given, "mb") && !o.short {
+	switch sized := slices.Contains(given, "mb"); {
+	case sized && o.short:
+		return errors.New("-short and -mb exclude each other")
+	case !sized && !o.short:
 		o.bytes = targetBytes
 	}
 	if o.bytes < minTargetBytes {

@@ -18,6 +18,7 @@ func optionsOf(t *testing.T, args string) (options, error) {
 	flags.BoolVar(&o.shareGroupsOnly, "share-groups", false, "")
 	flags.BoolVar(&o.tieringOnly, "tiering", false, "")
 	flags.IntVar(&o.failoverPartitions, "partitions", 0, "")
+	flags.BoolVar(&o.short, "short", false, "")
 	mb := flags.Int64("mb", 1000, "")
 	o.fixedRate.register(flags)
 	o.distance.register(flags)
@@ -53,6 +54,7 @@ func TestTargetModesHaveTheirOwnDefaults(t *testing.T) {
 func TestFlagsOfAnotherModeAreRejected(t *testing.T) {
 	for args, want := range map[string]string{
 		"-rows latency":            "-rows needs -distance, -share-groups or -tiering",
+		"-tiering -short -mb 500":  "-short and -mb exclude each other",
 		"-partitions 5":            "-partitions needs -tiering",
 		"-tiering -partitions -1":  "-partitions must not be negative",
 		"-tiering -share-groups":   "-tiering does not apply to -share-groups",

@@ -31,7 +31,6 @@ const (
 	maxFillTime = 30 * time.Second
 
 	offsetsPartitions = 50 // of __consumer_offsets
-	commitPause       = 2 * time.Millisecond
 )
 
 type shareBench struct {
@@ -254,14 +253,12 @@ func (b *shareBench) commits(ctx context.Context, t targetTrial) (figures, error
 	}
 	shard := group.PartitionOf(g.name, offsetsPartitions)
 	names := []string{groupInShard(shard), groupInShard((shard + 1) % offsetsPartitions)}
-	var latencies [2][]time.Duration // as names
-	commit := func(ctx context.Context) error {
+	var latencies [][]time.Duration // as names
+	commit := func(ctx context.Context) (err error) {
 		ctx, cancel := context.WithTimeout(ctx, l.duration)
 		defer cancel()
-		return parallel(len(names), func(i int) (err error) {
-			latencies[i], err = load.CommitLatencies(ctx, t.system.Seeds(), names[i], queue.topic, commitPause)
-			return err
-		})
+		latencies, err = committer{Seeds: t.system.Seeds(), Groups: names, Topic: queue.topic}.run(ctx)
+		return err
 	}
 	if err := commit(ctx); err != nil {
 		return figures{}, err
@@ -275,12 +272,12 @@ func (b *shareBench) commits(ctx context.Context, t targetTrial) (figures, error
 	if err != nil {
 		return figures{}, err
 	}
-	if len(latencies[0]) < 100 && !b.short {
-		return figures{}, fmt.Errorf("%d commits are too few for a p99: raise -mb or -duration", len(latencies[0]))
-	}
 	note := fmt.Sprintf("p50 %.2f ms of %d commits, idle %.2f ms; p99 on another shard %.2f ms, idle %.2f ms; %s",
 		quantileMillis(latencies[0], 0.5), len(latencies[0]), quantileMillis(idle[0], 0.5),
 		quantileMillis(latencies[1], 0.99), quantileMillis(idle[1], 0.99), done)
+	if len(latencies[0]) < 100 && !b.short {
+		return figures{}, fmt.Errorf("too few commits for a p99, raise -mb or -duration: %s", note)
+	}
 	return figures{value: quantileMillis(latencies[0], 0.99), baseline: quantileMillis(idle[0], 0.99), note: note}, nil
 }
 

@@ -134,31 +134,3 @@ func (b *targetBench) profile(ctx context.Context, t targetTrial, d time.Duratio
 	err := f()
 	return errors.Join(err, <-profiled)
 }
-
-// usageDuring calls f, and describes the CPU time that was used meanwhile, and what the brokers did not find in the page cache.
-func usageDuring(c cluster, f func() error) (string, error) {
-	before, err := readUsage(c.system.Pids())
-	if err != nil {
-		return "", err
-	}
-	readBefore, err := diskReads(c.system.Pids())
-	if err != nil {
-		return "", err
-	}
-	began := time.Now()
-	if err := f(); err != nil {
-		return "", err
-	}
-	took := time.Since(began)
-	after, err := readUsage(c.system.Pids())
-	if err != nil {
-		return "", err
-	}
-	readAfter, err := diskReads(c.system.Pids())
-	if err != nil {
-		return "", err
-	}
-	cores := float64(after.brokers-before.brokers) / float64(took)
-	return fmt.Sprintf("brokers used %.2f cores and read %d MB from disk, machine %.0f %% busy",
-		cores, (readAfter-readBefore)/1e6, 100*after.utilisationSince(before)), nil
-}

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"errors"
 	"fmt"
 	"os"
 	"strings"
@@ -71,4 +72,35 @@ func procValue(file, label string) (int64, error) {
 		}
 	}
 	return 0, fmt.Errorf("%s has no line %q", file, label)
+}
+
+// usageDuring calls f, and describes the CPU time that was used meanwhile, and what the brokers did not find in the page cache.
+func usageDuring(c cluster, f func() error) (string, error) {
+	type reading struct {
+		usage
+		clients   time.Duration
+		diskBytes int64
+		at        time.Time
+	}
+	read := func() (reading, error) {
+		u, usageErr := readUsage(c.system.Pids())
+		clients, clientsErr := load.CPU(os.Getpid())
+		diskBytes, diskErr := diskReads(c.system.Pids())
+		return reading{u, clients, diskBytes, time.Now()}, errors.Join(usageErr, clientsErr, diskErr)
+	}
+	before, err := read()
+	if err != nil {
+		return "", err
+	}
+	if err := f(); err != nil {
+		return "", err
+	}
+	after, err := read()
+	if err != nil {
+		return "", err
+	}
+	took := float64(after.at.Sub(before.at))
+	return fmt.Sprintf("brokers %.2f cores, clients %.2f cores, machine %.0f %% busy, %d MB read from disk",
+		float64(after.brokers-before.brokers)/took, float64(after.clients-before.clients)/took,
+		100*after.utilisationSince(before.usage), (after.diskBytes-before.diskBytes)/1e6), nil
 }
