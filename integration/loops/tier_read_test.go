@@ -39,7 +39,7 @@ func TestTierServesOffsetsTimesAndEpochs(t *testing.T) {
 			require.NoError(t, producer.ProduceSync(t.Context(), r).FirstErr())
 		}
 		c.awaitRemoteOnly("orders", 0, c.EndOffset("orders", 0))
-		epochs = append(epochs, c.offsetAt("orders", 0, partition.LatestTimestamp).LeaderEpoch)
+		epochs = append(epochs, c.offsetAt("orders", 0, partition.LatestTieredTimestamp).LeaderEpoch)
 		leader := c.Leader("orders", 0)
 		e2e.StopNodes(t, leader)
 		e2e.StartNode(t, leader)
