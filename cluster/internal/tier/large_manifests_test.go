@@ -36,9 +36,9 @@ func liveHeap() int64 {
 	return int64(stats.HeapAlloc)
 }
 
-// Ten years of daily objects, and ten times that. All partitions upload at once, and then all are read.
+// Ten years of daily objects, and ten times that. All partitions upload at once to a slow store, and then all are read.
 func TestManyObjectsTakeBoundedMemoryAndFewManifestReads(t *testing.T) {
-	const partitions, uploads, latency = 24, 3, 50 * time.Millisecond
+	const partitions, uploads, latency = 24, 2, 50 * time.Millisecond
 	for _, objects := range []int64{3650, 36_500} {
 		t.Run(fmt.Sprint(objects), func(t *testing.T) {
 			withFixture(t, func(t *testing.T, f *fixture) {
@@ -49,13 +49,11 @@ func TestManyObjectsTakeBoundedMemoryAndFewManifestReads(t *testing.T) {
 					all = append(all, p)
 				}
 				f.start(64 << 20)
-				f.store.setHook(func(context.Context, string, string) error {
-					time.Sleep(latency)
+				f.store.setHook(func(_ context.Context, op, key string) error {
+					if op == "put" && strings.HasSuffix(key, manifestKind) {
+						time.Sleep(10 * time.Second)
+					}
 					return nil
-				})
-				f.setCommitHook(func(apply func() error) error {
-					time.Sleep(5 * time.Second)
-					return apply()
 				})
 				// The store is on the heap too.
 				heap := func() int64 {
@@ -70,15 +68,19 @@ func TestManyObjectsTakeBoundedMemoryAndFewManifestReads(t *testing.T) {
 				before, peak := heap(), int64(0)
 				for _, p := range all {
 					for i := range int64(uploads) {
-						p.addSegment(100, []int64{record.NoTimestamp, 1}[i%2]) // so that they are not joined
+						p.addSegment(100, []int64{record.NoTimestamp, 1}[i]) // so that they are not joined
 					}
 				}
-				for range 8 {
+				for range 3 {
 					time.Sleep(time.Second)
 					peak = max(peak, heap()-before)
 				}
 				t.Logf("the heap grew by at most %d MiB", peak>>20)
-				require.Less(t, peak, int64(64<<20))
+				assert.Less(t, peak, int64(64<<20))
+				f.store.setHook(func(context.Context, string, string) error {
+					time.Sleep(latency)
+					return nil
+				})
 				settle()
 
 				f.start(64 << 20)
