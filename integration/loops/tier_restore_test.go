@@ -110,6 +110,7 @@ func TestTierMirrorWaitsForUploadsOnASmallDisk(t *testing.T) {
 	e2e.During(t, 10*time.Second, func() { require.Less(t, pending(), float64(diskBytes*2/3)) })
 	target.Send("probe", 0, "clients are not throttled")
 	require.NoError(t, os.Rename(target.store+".away", target.store))
-	m.awaitCaughtUp("orders")
+	target.awaitRemoteOnly("orders", 0, batches-10) // the active segment stays
+	e2e.AwaitEqual(t, batches, func() int64 { return target.EndOffset("orders", 0) })
 	m.exits(0, "verify", "")
 }

@@ -71,6 +71,9 @@ func TestTierRetentionBytesCountsEachRecordOnce(t *testing.T) {
 	for i := range int64(7) {
 		c.Send("orders", 0, "k="+strings.Repeat(".", valueBytes))
 		c.awaitLogStart("orders", records-4+i)
+		for _, n := range c.Nodes { // or two records could share a segment
+			e2e.AwaitEqual(t, true, func() bool { return slices.Contains(localSegments(t, n, "orders"), segmentName(records+1+i)) })
+		}
 	}
 	e2e.AwaitEqual(t, 0, func() int { return len(c.storedKeys(".object")) })
 	require.Len(t, c.CommittedValues("orders"), 5)
