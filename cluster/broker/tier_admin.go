@@ -45,7 +45,7 @@ func newTierAdmin(b *Broker) tierAdmin {
 
 func (a tierAdmin) Status(topic string) dialect.TierResponse {
 	status := dialect.TierResponse{Node: new(a.b.tierNode())}
-	status.Partitions = slices.Collect(a.b.tieredPartitions(topic, status.Node))
+	status.Partitions = slices.Collect(a.b.tieredPartitions(topic))
 	image := a.b.controller.Image()
 	for id := range image.RemoteLogs() {
 		name := image.TopicByID(id.Topic).Name
@@ -138,18 +138,18 @@ func (b *Broker) tierNode() dialect.TierNode {
 }
 
 // tieredPartitions yields the tiered partitions that this node leads, of one topic or of all.
-func (b *Broker) tieredPartitions(topic string, node *dialect.TierNode) iter.Seq[dialect.TierPartition] {
+func (b *Broker) tieredPartitions(topic string) iter.Seq[dialect.TierPartition] {
 	return func(yield func(dialect.TierPartition) bool) {
 		if b.tier == nil {
 			return
 		}
-		image := b.controller.Image()
+		image, store := b.controller.Image(), b.tier.Health()
 		for id := range image.RemoteLogs() {
 			name := image.TopicByID(id.Topic).Name
 			if topic != "" && name != topic {
 				continue
 			}
-			if s, leads := b.tier.Status(id); leads && !yield(describeTiered(name, id.Partition, &s, node)) {
+			if s, leads := b.tier.Status(id); leads && !yield(describeTiered(name, id.Partition, &s, store)) {
 				return
 			}
 		}
@@ -168,7 +168,7 @@ var blockerTexts = map[tier.Blocker]string{
 	tier.BlockedByGap:         "the local log starts above the remote end",
 }
 
-func describeTiered(topic string, number int32, s *tier.Status, node *dialect.TierNode) dialect.TierPartition {
+func describeTiered(topic string, number int32, s *tier.Status, store tier.Health) dialect.TierPartition {
 	p := dialect.TierPartition{
 		Topic: topic, Partition: number, LogStart: s.LogStart, LocalStart: max(s.LogStart, s.LocalStart), RemoteEnd: s.RemoteEnd,
 		LocalBytes: s.LocalBytes, RemoteBytes: s.RemoteBytes, Objects: s.Objects, PendingBytes: s.PendingBytes,
@@ -186,7 +186,7 @@ func describeTiered(topic string, number int32, s *tier.Status, node *dialect.Ti
 	switch {
 	case s.Blocked == tier.BlockedByGap:
 		p.Unreadable = tier.DescribeGap(s.RemoteEnd, s.LocalStart)
-	case node.StoreError != "": // in a store that is not the cluster's, everything is missing
+	case !store.Ready: // in a store that is not the cluster's, everything is missing
 	case tier.Damaged(s.ReadErr):
 		p.Unreadable = s.ReadErr.Error()
 	case tier.Damaged(s.Err):
@@ -201,7 +201,7 @@ func (b *Broker) tierFacts() *dialect.TierFacts {
 	if f.TierNode == (dialect.TierNode{}) {
 		return nil
 	}
-	for p := range b.tieredPartitions("", &f.TierNode) {
+	for p := range b.tieredPartitions("") {
 		if p.Unreadable != "" {
 			addTierFault(&f.Unreadable, &p, p.Unreadable)
 		} else if pending := time.Duration(p.PendingSeconds) * time.Second; pending > stalledUpload {

@@ -82,7 +82,7 @@ func (m tierMetrics) Collect(ch chan<- prometheus.Metric) {
 	if m.b.tier != nil {
 		s.Counters = m.b.tier.Counters()
 	}
-	for p := range m.b.tieredPartitions("", &s.TierNode) {
+	for p := range m.b.tieredPartitions("") {
 		s.remoteBytes += p.RemoteBytes
 		s.pendingBytes += p.PendingBytes
 		s.pendingSeconds = max(s.pendingSeconds, p.PendingSeconds)
