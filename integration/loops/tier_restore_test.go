@@ -103,7 +103,7 @@ func TestTierMirrorWaitsForUploadsOnASmallDisk(t *testing.T) {
 	configs := []string{"remote.storage.enable=true", "local.retention.ms=1", "segment.bytes=4194304", "file.delete.delay.ms=0"}
 	m.exits(0, "create", "-c "+strings.Join(configs, " -c "))
 	require.NoError(t, os.Rename(target.store, target.store+".away"))
-	m.run("--rate 16MiB") // the node measures its backlog once a second, which on a real disk is a small part of the limit
+	copier := m.run("--rate 16MiB") // the node measures its backlog once a second, which on a real disk is a small part of the limit
 
 	pending := func() float64 { return e2e.Metric(t, target.Nodes[0], "cordwood_tier_pending_bytes") }
 	e2e.AwaitEqual(t, true, func() bool { return pending() > diskBytes/4 })
@@ -113,4 +113,7 @@ func TestTierMirrorWaitsForUploadsOnASmallDisk(t *testing.T) {
 	target.awaitRemoteOnly("orders", 0, batches-10) // the active segment stays
 	e2e.AwaitEqual(t, batches, func() int64 { return target.EndOffset("orders", 0) })
 	m.exits(0, "verify", "")
+	e2e.Await(t, e2e.LongWait, "a total without the rejected imports", func() error {
+		return e2e.Check(strings.Contains(copier.log(), "lag 0, 140.6 MiB copied"), copier.log())
+	})
 }

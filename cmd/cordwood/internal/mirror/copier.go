@@ -51,6 +51,7 @@ type copier struct {
 	assigned  map[int32][]*partition // by source leader
 	pinned    map[int32]int64        // bytes of importing, by target leader
 	comparing bool
+	copied    int64 // bytes that the target has accepted; the meter also counts those that are fetched again
 
 	// the round's
 	offsets     offsetSync

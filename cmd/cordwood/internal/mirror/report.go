@@ -46,7 +46,7 @@ func (c *copier) report(ctx context.Context, m *measurement, found *findings) er
 	if report.Problems = problemTexts(found.problems); m != nil {
 		report.CheckedAt, report.OffsetsAt, report.OffsetsHeldBy = m.at.UnixMilli(), max(report.OffsetsAt, toMillis(m.offsetsAt)), m.heldBy
 		report.SecondsLeft = c.reporter.secondsLeft(lagSample{m.at, lag})
-		c.reporter.logProgress(c.opt.Progress, lag, report.SecondsLeft, c.meter.Progress().Bytes)
+		c.reporter.logProgress(c.opt.Progress, lag, report.SecondsLeft, c.copiedBytes())
 	}
 	c.reporter.logProblems(c.opt.Log, report.Problems)
 	for len(updates) > partitionsPerUpdate {

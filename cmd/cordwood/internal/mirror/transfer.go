@@ -128,5 +128,14 @@ func (c *copier) finish(transfers []transfer) {
 	for _, t := range transfers {
 		t.p.imported(t.Imported, time.Now())
 		t.p.busy = false
+		if t.Err == nil {
+			c.copied += int64(len(t.Chunk.Batches))
+		}
 	}
+}
+
+func (c *copier) copiedBytes() int64 {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	return c.copied
 }
