@@ -22,7 +22,7 @@ func (opt options) groupClients() []GroupClient {
 	goClient := script{name: "confluent-kafka-go", command: words(opt.confluent)}
 	python := script{name: "confluent-kafka (Python)", command: words(opt.python, "python/client.py")}
 	kafkajs := script{name: "kafkajs", command: words("node", opt.kafkajs)}
-	java := console{kafkaTools{opt.kafka}}
+	java := console{opt.kafkaTools()}
 	return []GroupClient{
 		inProgram(franz{}, "franz-go-range", byRange),
 		inProgram(franz{}, "franz-go-cooperative", cooperative),

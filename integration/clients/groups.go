@@ -78,7 +78,7 @@ func (opt options) groups(ctx context.Context, seeds []string, cluster *harness.
 				return []GroupRow{GroupRow{Name: "compacted topics", Absent: err}.printFindings()}
 			}
 			compacted = append(compacted, t)
-			if t, err = newImported(ctx, client, fmt.Sprint("imported.", i)); err != nil {
+			if t, err = opt.newImported(ctx, client, fmt.Sprint("imported.", i)); err != nil {
 				return []GroupRow{GroupRow{Name: "imported topics", Absent: err}.printFindings()}
 			}
 			imported = append(imported, t)

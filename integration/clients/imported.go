@@ -22,7 +22,7 @@ import (
 const importedStart = 102
 
 // newImported imports and promotes a topic with gaps of more than 2^31 offsets between its batches and at its end.
-func newImported(ctx context.Context, client *kgo.Client, topic string) (*sparseTopic, error) {
+func (opt options) newImported(ctx context.Context, client *kgo.Client, topic string) (*sparseTopic, error) {
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
 	c := &sparseTopic{topic: topic, newest: map[string]string{}, produced: map[int64]*kgo.Record{}, client: client}
@@ -34,6 +34,9 @@ func newImported(ctx context.Context, client *kgo.Client, topic string) (*sparse
 	}
 	if err != nil {
 		return nil, fmt.Errorf("create %s: %w", topic, err)
+	}
+	if err := opt.awaitTiered(ctx, topic); err != nil {
+		return nil, err
 	}
 	ref := metadata.ImportRef{Topic: created.Topics[0].TopicID, Epoch: 1}
 	if err := c.importBatches(ctx, ref, c.sourceBatches()); err != nil {

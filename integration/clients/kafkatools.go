@@ -16,7 +16,20 @@ import (
 )
 
 // kafkaTools runs the tools of Apache Kafka, with the script that installs them.
-type kafkaTools struct{ script string }
+type kafkaTools struct {
+	script string
+	tiered bool // the nodes may keep no record of a topic on their disks
+}
+
+func (opt options) kafkaTools() kafkaTools { return kafkaTools{script: opt.kafka, tiered: opt.tier} }
+
+// logSize is the pattern of the size of a replica with records.
+func (k kafkaTools) logSize() string {
+	if k.tiered {
+		return `\d+`
+	}
+	return `[1-9]\d*`
+}
 
 func (k kafkaTools) run(ctx context.Context, stdin io.Reader, class string, args ...string) (string, error) {
 	if k.script == "" {
@@ -116,7 +129,7 @@ const (
 )
 
 // uses returns all calls, in order. They create, change and delete one topic, so each depends on those before it.
-func uses(deleteFile string) []use {
+func (k kafkaTools) uses(deleteFile string) []use {
 	topic := []string{"--topic", toolTopic}
 	entity := []string{"--entity-type", "topics", "--entity-name", toolTopic}
 	group := []string{"--group", toolGroup}
@@ -168,7 +181,7 @@ func uses(deleteFile string) []use {
 			want: []string{toolTopic + `:0:10`, toolTopic + `:1:0`, toolTopic + `:2:0`}},
 		{tool: "kafka-log-dirs", did: "--describe: three replicas on three nodes", class: "LogDirsCommand",
 			args:  []string{"--describe", "--topic-list", toolTopic},
-			want:  []string{`from brokers 1,2,3`, `(?s)(` + toolTopic + `-\d","size":[1-9]\d*,"offsetLag":\d+,"isFuture":false.*){9}`},
+			want:  []string{`from brokers 1,2,3`, `(?s)(` + toolTopic + `-\d","size":` + k.logSize() + `,"offsetLag":\d+,"isFuture":false.*){9}`},
 			never: `"error":"`},
 		{tool: "kafka-metadata-quorum", did: "describe --status", class: "MetadataQuorumCommand", args: []string{"describe", "--status"},
 			want: []string{`LeaderId: +[123]\n`, `CurrentVoters: .*"id": 1.*"id": 2.*"id": 3`, `CurrentObservers: +\[\]`}},
@@ -226,7 +239,7 @@ func (k kafkaTools) all(ctx context.Context, seeds []string, dir string, limit t
 	}
 	var rows []ToolRow
 	var reader *member
-	for _, u := range uses(file) {
+	for _, u := range k.uses(file) {
 		if err := toolMember(ctx, &reader, u.member, seeds, limit); err != nil {
 			return append(rows, ToolRow{Tool: "a member", Did: "read the topic", Fault: err})
 		}

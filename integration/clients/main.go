@@ -148,19 +148,19 @@ func (opt options) table(ctx context.Context, seeds []string, cluster *harness.C
 		table.Groups = opt.groups(ctx, seeds, cluster)
 	}
 	if strings.Contains(opt.tables, "tools") && opt.wanted("Kafka's tools") {
-		table.Tools = kafkaTools{opt.kafka}.all(ctx, seeds, dir, opt.limit)
+		table.Tools = opt.kafkaTools().all(ctx, seeds, dir, opt.limit)
 	}
 	if strings.Contains(opt.tables, "transactions") {
 		table.transactions = opt.transactions(ctx, seeds)
 		if opt.wanted("Kafka's tools") {
-			table.Tools = append(table.Tools, kafkaTools{opt.kafka}.transactions(ctx, seeds, cluster, opt.limit)...)
+			table.Tools = append(table.Tools, opt.kafkaTools().transactions(ctx, seeds, cluster, opt.limit)...)
 		}
 	}
 	if strings.Contains(opt.tables, "shares") {
 		table.Tools = append(table.Tools, opt.shareGroups(ctx, seeds)...)
 	}
 	if strings.Contains(opt.tables, "configs") && opt.wanted("Kafka's tools") { // last on these nodes, because it restarts them
-		table.Tools = append(table.Tools, kafkaTools{opt.kafka}.brokerConfigs(ctx, seeds, cluster, opt.limit)...)
+		table.Tools = append(table.Tools, opt.kafkaTools().brokerConfigs(ctx, seeds, cluster, opt.limit)...)
 	}
 	if strings.Contains(opt.tables, "logins") && opt.bootstrap == "" {
 		if err := opt.secured(ctx, table, dir); err != nil {
@@ -177,7 +177,7 @@ func (opt options) clients() []Client {
 		kcat{}, franz{},
 		saramaClient{"sarama", sarama.DefaultVersion}, saramaClient{"sarama (newest protocol)", sarama.MaxVersion},
 		kafkaGo{}, kafkaGoConn{},
-		console{kafkaTools{opt.kafka}},
+		console{opt.kafkaTools()},
 		script{name: "confluent-kafka-go", command: words(opt.confluent), traits: Traits{Codecs: Codecs}},
 		script{name: "confluent-kafka (Python)", command: words(opt.python, "python/client.py"), traits: Traits{Codecs: Codecs}},
 		script{name: "kafkajs", command: words("node", opt.kafkajs), traits: Traits{Codecs: Codecs}},
@@ -232,6 +232,9 @@ func (opt options) round(ctx context.Context, c Client, seeds []string, codec st
 		if err := createTopic(ctx, seeds, j.Topic, j.Partitions); err != nil {
 			return err
 		}
+		if err := opt.awaitTiered(ctx, j.Topic); err != nil {
+			return err
+		}
 		if err := c.Produce(ctx, j); err != nil || opt.tierer == nil {
 			return err
 		}
@@ -263,6 +266,14 @@ func (opt options) round(ctx context.Context, c Client, seeds []string, codec st
 		f.note("named", step(func(ctx context.Context) error { return named(ctx, opt.binary, seeds, j.Topic, c) }))
 	}
 	return f
+}
+
+// awaitTiered returns at once without -tier.
+func (opt options) awaitTiered(ctx context.Context, topic string) error {
+	if opt.tierer == nil {
+		return nil
+	}
+	return opt.tierer.AwaitTiered(ctx, topic)
 }
 
 // progress prints progress on standard error, apart from the table.

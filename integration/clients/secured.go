@@ -89,7 +89,7 @@ func (opt options) secured(ctx context.Context, table *Table, dir string) (err e
 		}
 	}
 	if opt.wanted("Kafka's tools") {
-		table.Tools = append(table.Tools, kafkaTools{opt.kafka}.access(ctx, Job{Seeds: seeds(&admin), Login: &admin}, dir, opt.limit)...)
+		table.Tools = append(table.Tools, opt.kafkaTools().access(ctx, Job{Seeds: seeds(&admin), Login: &admin}, dir, opt.limit)...)
 	}
 	return nil
 }

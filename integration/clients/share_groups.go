@@ -45,7 +45,7 @@ func (q queue) fill(ctx context.Context) error {
 
 // shareGroups runs the share consumers of Java and confluent-kafka, and then Kafka's tools for share groups.
 func (opt options) shareGroups(ctx context.Context, seeds []string) (rows []ToolRow) {
-	k, python := kafkaTools{opt.kafka}, script{name: "confluent-kafka (Python)", command: words(opt.python, "python/client.py")}
+	k, python := opt.kafkaTools(), script{name: "confluent-kafka (Python)", command: words(opt.python, "python/client.py")}
 	for _, c := range []struct {
 		name, queue string
 		worker      shareWorker

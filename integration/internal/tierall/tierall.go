@@ -144,8 +144,18 @@ func (t *Tierer) countDownloads(ctx context.Context) {
 	}
 }
 
+// AwaitTiered waits until the leaders of a topic tier it. That starts a leader epoch, which a producer without retries would notice.
+func (t *Tierer) AwaitTiered(ctx context.Context, topic string) error {
+	return t.await(ctx, topic, func(p *client.TierPartition) bool { return p.Unknown == "" })
+}
+
 // AwaitRemote waits until no leader has the first record of its partition of a topic.
 func (t *Tierer) AwaitRemote(ctx context.Context, topic string) error {
+	return t.await(ctx, topic, func(p *client.TierPartition) bool { return p.LocalStart > p.LogStart || p.LocalBytes == 0 })
+}
+
+// await waits until a topic is tiered, and all its partitions are ready.
+func (t *Tierer) await(ctx context.Context, topic string, ready func(*client.TierPartition) bool) error {
 	return wait.Until(ctx, interval, func() error {
 		status, err := t.client.TierStatus(ctx, topic)
 		if err != nil {
@@ -155,8 +165,8 @@ func (t *Tierer) AwaitRemote(ctx context.Context, topic string) error {
 			return fmt.Errorf("%s is not tiered", topic)
 		}
 		for _, p := range status.Partitions {
-			if p.LocalStart <= p.LogStart && p.LocalBytes != 0 {
-				return fmt.Errorf("%s/%d is still local: %+v", topic, p.Partition, p)
+			if !ready(&p) {
+				return fmt.Errorf("%s/%d is not ready: %+v", topic, p.Partition, p)
 			}
 		}
 		return nil
