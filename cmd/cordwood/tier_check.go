@@ -17,9 +17,10 @@ func newTierCheck(a *app) *cobra.Command {
 	cmd := &cobra.Command{Use: "check [TOPIC...]", Short: "Compare the object store with the metadata, and repair it",
 		Long: "Have each leader check that its partition's manifest and objects exist, with the right sizes and footers, and that they " +
 			"reach its local log. --deep also downloads every record and checks its checksum. --timeout does not limit the check.\n\n" +
-			"--repair rebuilds a lost manifest from the objects' footers, and closes a gap that old metadata has left. It never drops " +
-			"a record, and cannot bring back an object. --delete-orphans deletes what failed uploads of earlier leaders have left, in " +
-			"partitions that pass the check. Both need Alter on the cluster.\n\n" +
+			"--repair rebuilds a lost manifest from the objects' footers, and closes a gap that old metadata has left. If the last " +
+			"object is lost, it lets replicas start without the producer state in it, so that a retried batch may be appended twice. " +
+			"It never drops a record, and cannot bring back an object. --delete-orphans deletes what failed uploads of earlier leaders " +
+			"have left, in partitions that pass the check. Both need Alter on the cluster.\n\n" +
 			"Exit codes: 0 everything is intact; 20 something is damaged; 8 some partition could not be checked or cleaned.",
 		Example: "  cordwood tier check\n  cordwood tier check orders --deep\n  cordwood tier check --repair --delete-orphans",
 		Args:    takes(0, -1, "topic names"), ValidArgsFunction: a.completeTopics,
