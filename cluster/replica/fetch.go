@@ -91,6 +91,7 @@ func (c *consumerFetch) await(ctx context.Context) {
 		case <-recheck:
 			all = true
 		case <-timer.C:
+			c.remote.expired = true
 			c.read(true) // a new log start offset wakes nobody
 			return
 		case <-ctx.Done():
@@ -169,8 +170,12 @@ func (p *Partition) read(
 		hideMarkers: hideMarkers, committed: req.Committed, localOnly: leader == nil,
 	}
 	info, err := p.readRecords(query, remote)
-	if err == nil && hideMarkers && info.Bytes > 0 && info.End >= p.log.StartOffset() {
-		p.hideTrailingGap(a, info.End)
+	if err == nil && hideMarkers && info.Bytes > 0 {
+		decided := p.hideTrailingGap(a, info.End, remote.wake)
+		if !decided && !remote.expired { // the records wait for the download that tells whether they are the last ones
+			release(info.Spans)
+			info, remote.pending = records{}, true
+		}
 	}
 	if p.deposed(leader) || follower != nil && !p.followerReadValid(follower, err) { // the read may reflect another leader's log
 		if err == nil {
@@ -191,15 +196,23 @@ func (p *Partition) read(
 
 // hideTrailingGap reports end as the high watermark if no record follows it. kafka-go computes its lag from the response that carried
 // the last message, so trailing epoch markers would count as lag until the next one. The next fetch gets the true high watermark.
-func (p *Partition) hideTrailingGap(a *partition.FetchPartitionResult, end int64) {
+// It returns false if the answer needs a download, which wakes w.
+func (p *Partition) hideTrailingGap(a *partition.FetchPartitionResult, end int64, w loop.Waker) (decided bool) {
 	if end >= a.HighWatermark {
-		return
+		return true
 	}
-	if _, _, found, err := p.log.NextRecord(end, a.HighWatermark); err != nil {
+	_, _, found, err := p.log.NextRecord(max(end, p.log.StartOffset()), a.HighWatermark)
+	if err != nil {
 		p.readFailed(err)
-	} else if !found {
+	}
+	if err != nil || found {
+		return true
+	}
+	onlyGap, decided := p.remoteIsGap(end, w)
+	if onlyGap {
 		a.HighWatermark, a.LastStableOffset = end, min(a.LastStableOffset, end)
 	}
+	return decided
 }
 
 // validateFetch checks a consumer's epoch and offset, and fills in the offsets of the response. It returns the leader state, or nil if

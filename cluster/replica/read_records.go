@@ -35,6 +35,7 @@ type records struct {
 type remoteWait struct {
 	wake    loop.Waker // may be nil
 	pending bool       // set by a read that returns nothing until a download ends
+	expired bool       // the request waits no longer
 }
 
 // readRecords reads from the local log or, below its start offset, from the remote log. It never waits for the object store. The caller

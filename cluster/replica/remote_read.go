@@ -122,3 +122,23 @@ func (p *Partition) unreadRemote(readTo int64, committed bool) (left partition.L
 	}
 	return left, r.holds(left.Next)
 }
+
+// remoteIsGap reports whether the offsets from one on, up to the local log, are known to hold no record. decided is false while a download
+// is under way, which wakes w. What cannot be read counts as a record: the fetch that reaches it gets the error.
+func (p *Partition) remoteIsGap(offset int64, w loop.Waker) (onlyGap, decided bool) {
+	r, err := p.remoteRange()
+	for n := 0; r.holds(offset); n++ {
+		if err != nil || n == maxLagChunks {
+			return false, true
+		}
+		wait := remoteWait{wake: w}
+		var next records
+		next, err = p.readRemote(r, recordsQuery{offset: offset, maxBytes: 1, bound: r.end, minOneBatch: true, hideMarkers: true}, &wait)
+		release(next.Spans)
+		if !next.Gap {
+			return false, !wait.pending
+		}
+		offset = next.End
+	}
+	return true, true
+}

@@ -92,3 +92,56 @@ func TestFetchBelowTheLocalLog(t *testing.T) {
 		})
 	}
 }
+
+// gapTailReader has a record at offset 0, and only a gap after it, which is downloaded at gapAt.
+type gapTailReader struct {
+	stubRemoteReader
+	gapAt time.Time
+}
+
+func (s gapTailReader) Read(
+	id record.PartitionID, rec *metadata.RemoteLog, q logstore.ChunkRead, w loop.Waker,
+) (info logstore.ReadInfo, aborted []logstore.AbortedTxn, ready bool, err error) {
+	if q.Offset > 0 {
+		s.readyAt = s.gapAt
+	}
+	info, aborted, ready, err = s.stubRemoteReader.Read(id, rec, q, w)
+	info.Gap = ready && q.Offset > 0
+	return info, aborted, ready, err
+}
+
+func TestLegacyFetchOfARemoteLogThatEndsInAGap(t *testing.T) {
+	tests := []struct {
+		name              string
+		download          time.Duration
+		wantWait          time.Duration
+		wantHighWatermark int64
+	}{
+		{name: "hides the gap once it is downloaded", download: time.Millisecond, wantWait: time.Millisecond, wantHighWatermark: 1},
+		{name: "gets its records if the store is slow", download: time.Hour, wantWait: minRemoteWait, wantHighWatermark: 3},
+	}
+	for _, tt := range tests {
+		t.Run(tt.name, func(t *testing.T) {
+			synctest.Test(t, func(t *testing.T) {
+				w := newWorld(t, 1)
+				id, n := w.create(1, 1), w.nodes[1]
+				w.replayAll()
+				for i := range 3 {
+					n.produce(partition.AcksAll, newBatch(i))
+				}
+				require.NoError(t, n.part().log.RaiseStart(3))
+				n.part().remote.Store(&metadata.RemoteLog{ID: "l", End: 3})
+				n.m.opt.RemoteReader = gapTailReader{gapAt: time.Now().Add(tt.download)}
+				w.now = time.Now()
+
+				result := n.m.Fetch(t.Context(), &partition.FetchRequest{ReplicaID: -1, MaxBytes: 1 << 20, Legacy: true,
+					Partitions: []partition.FetchPartition{{ID: id, LastFetchedEpoch: -1, CurrentLeaderEpoch: -1, MaxBytes: 1 << 20}},
+				}).Wait(t.Context())
+				defer result.Release()
+				require.Len(t, result.Answers[0].Spans, 1)
+				require.Equal(t, tt.wantHighWatermark, result.Answers[0].HighWatermark)
+				require.Equal(t, tt.wantWait, time.Since(w.now))
+			})
+		})
+	}
+}
