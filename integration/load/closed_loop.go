@@ -42,7 +42,7 @@ func CommitLatencies(ctx context.Context, seeds []string, group, topic string, p
 	if err != nil {
 		return nil, err
 	}
-	defer committer.conn.Close()
+	defer committer.conn.Close() //nolint:errcheck // the latencies are known by then
 	if err := committer.warm(setup); err != nil {
 		return nil, err
 	}
