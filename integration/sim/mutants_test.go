@@ -33,7 +33,7 @@ var inStructure = map[string]string{
 }
 
 // atLeast is how many mutants have to be found in all, and how many by random schedules; see countsAsRandom.
-const atLeast, atLeastRandom = 189, 42
+const atLeast, atLeastRandom = 212, 42
 
 // countsAsRandom reports whether a mutant counts towards atLeastRandom.
 func countsAsRandom(name string) bool {
