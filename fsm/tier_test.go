@@ -30,6 +30,7 @@ func TestReadsSnapshotWithRemoteLogs(t *testing.T) {
 		}})
 	want, deleted := *f.Image().RemoteLog(id), f.Image().Topic("deleted").Tier.RemoteLogID
 	want.Start, want.End, want.EndEpoch = 3, 9, 0
+	want.FirstEpoch = record.NoEpoch // by the pause
 	want.Manifest = metadata.Manifest{Key: "m", LastObject: "o", Objects: 2, Bytes: 9, MaxTime: 8, OldestEnd: 5, OldestBytes: 4, OldestTime: 7}
 	apply(&metadata.CommitRemoteLogs{Broker: node, Changes: []metadata.RemoteLogChange{
 		{Op: metadata.OpManifest, Partition: id, RemoteLogID: want.ID, Offset: want.End, Manifest: want.Manifest},
