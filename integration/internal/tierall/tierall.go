@@ -35,6 +35,7 @@ func Configure(o *harness.Options) error {
 	if err != nil {
 		return err
 	}
+	o.Production = true // with so many short-lived segments, dev_mode takes minutes to replay its journal after a kill
 	o.Command = func(int) []string {
 		return []string{"env", "CORDWOOD_TIER_URL=" + dir, "CORDWOOD_STORAGE_RETENTION_CHECK_INTERVAL=" + interval.String()}
 	}
