@@ -196,7 +196,7 @@ func (p *Partition) read(
 
 // hideTrailingGap reports end as the high watermark if no record follows it. kafka-go computes its lag from the response that carried
 // the last message, so trailing epoch markers would count as lag until the next one. The next fetch gets the true high watermark.
-// It returns false if the answer needs a download, which wakes w.
+// It returns false if the decision needs a download, which wakes w.
 func (p *Partition) hideTrailingGap(a *partition.FetchPartitionResult, end int64, w loop.Waker) (decided bool) {
 	if end >= a.HighWatermark {
 		return true

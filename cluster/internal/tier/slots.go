@@ -15,7 +15,7 @@ const (
 	stalledAfter      = 3 * time.Second
 )
 
-// uploadSlots limits concurrent uploads. One that makes no progress moves to a stalled slot and goes on there, so that it does not keep
+// uploadSlots limits concurrent uploads. One that makes no progress moves to a stalled slot and continues there, so that it does not keep
 // other partitions waiting until tier.timeout.
 type uploadSlots struct{ active, stalled chan struct{} }
 
@@ -41,7 +41,7 @@ func (s uploadSlots) acquire(ctx context.Context) (*uploadSlot, error) {
 	}
 }
 
-// progress starts the time after which the upload counts as stalled anew.
+// progress restarts the timer after which the upload counts as stalled.
 func (u *uploadSlot) progress() {
 	u.mu.Lock()
 	defer u.mu.Unlock()
