@@ -82,6 +82,9 @@ func (t *term) handleExtra(ctx context.Context, be metadata.BrokerEpoch, extra *
 			return fmt.Errorf("committed records missing: %w", err) // the replica sends it again
 		}
 	}
+	if err := t.giveUpRanges(ctx, be, extra.Lost); err != nil {
+		return err
+	}
 	t.reconciler.onHeartbeat(be, extra)
 	t.operations.fitness.note(be.ID, extra)
 	if len(extra.Certify) > 0 {

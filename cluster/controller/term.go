@@ -232,5 +232,8 @@ func (t *term) logEvent(e metadata.Event) {
 		first, counted := e.Lost()
 		args = append(args, "mayBeGoneFrom", first, "committedBelow", counted)
 	}
+	if e.Range != nil {
+		args = append(args, "mayBeGoneFrom", e.Range.From, "mayBeGoneBelow", e.Range.End)
+	}
 	t.log.Log(t.ctx, level, "metadata changed", args...)
 }
