@@ -87,6 +87,7 @@ func (t *term) handleExtra(ctx context.Context, be metadata.BrokerEpoch, extra *
 	}
 	t.reconciler.onHeartbeat(be, extra)
 	t.operations.fitness.note(be.ID, extra)
+	t.holds.note(t.c.Image(), be, extra.Unrepaired)
 	if len(extra.Certify) > 0 {
 		if _, err := t.c.Propose(ctx, &metadata.Certify{Items: extra.Certify}); err != nil {
 			return fmt.Errorf("certify: %w", err) // the leader retries; it detects rejected items from the image
