@@ -22,7 +22,10 @@ type release struct {
 	level  int32 // its highest metadata level
 }
 
-var releases = []release{{"55a8a71", metadata.QuorumLevel}, {"02c3329", metadata.AccessLevel}, {"0c2e619", metadata.ImportLevel}}
+var releases = []release{
+	{"55a8a71", metadata.QuorumLevel}, {"02c3329", metadata.AccessLevel}, {"0c2e619", metadata.ImportLevel},
+	{"cae477e", metadata.ShareGroupsLevel},
+}
 
 // options configure a cluster secret, and authentication and ACLs if the release has them.
 func (r release) options(t *testing.T) harness.Options {
