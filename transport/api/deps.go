@@ -269,6 +269,8 @@ type Deps struct {
 	// SteadyLatency returns a topic's time-weighted acknowledgement latency on this node, since its start and in a recent window. May be
 	// nil.
 	SteadyLatency func(topic record.TopicID, window time.Duration) dialect.SteadyLatency
+	// SupplyBatches reads batches for another node's repair. If nil, this node's copies are unknown.
+	SupplyBatches func(partition.RepairRequest) partition.RepairResponse
 	// Login verifies credentials. It is nil if no listener uses SASL.
 	Login *login.Checker
 	// History returns the newest changes of a partition's record that this node applied, oldest first; nil: none are kept.

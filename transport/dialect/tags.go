@@ -72,6 +72,8 @@ const (
 
 	TagShareDelivery uint32 = 10170
 	TagShareState           = group.TagShareState // 10175
+
+	TagRepair uint32 = 10185
 )
 
 // privateField documents a private tagged field.
@@ -109,7 +111,8 @@ var fields = []privateField{
 		"JSON: earlier incarnations, clean flag, raft address, directory id, metadata levels"},
 	{TagHeartbeat, "BrokerHeartbeat", "request", "",
 		"JSON: reports of replicas, damaged replicas, certifications, finished changes with their evidence, " +
-			"leadership transfers whose target is ready, a full disk, drain status, changes of remote logs, the identity of the tier's store"},
+			"leadership transfers whose target is ready, a full disk, drain status, changes of remote logs, the identity of the tier's store, " +
+			"ranges to give up, replicas with a damaged range"},
 	{TagHeartbeatResponse, "BrokerHeartbeat", "response", "",
 		"JSON: raft index of the controller, partitions whose replicas must report, requested leadership transfers"},
 	{TagEnvelopeResponse, "Envelope", "response", "", "raft index that the response reflects, uint64"},
@@ -232,6 +235,11 @@ var fields = []privateField{
 	{TagShareState, "WriteShareGroupState", "request", "partition",
 		"between nodes: fencing token int64, sequence number int64, then the loss epoch and leader epochs as in a read. Kafka's fields " +
 			"hold the whole state, not a change"},
+
+	{TagRepair, "OffsetForLeaderEpoch", "both", "",
+		"between nodes, without topics; request: topic id, partition int32, first and end offset int64 each, their leader epoch int32, " +
+			"maximum bytes int32; response: status int8 (0 unknown, 1 intact, 2 damaged, 3 absent), the end of the offsets without an " +
+			"intact copy int64, how far the log is cleaned, is complete and lacks tombstones int64 each, then the batches"},
 }
 
 const forced = "1: accept the quorum rule with two replicas"
