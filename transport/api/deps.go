@@ -266,6 +266,8 @@ type Deps struct {
 	ImportLogs ImportLogs
 	// TierAdmin may be nil; then requests on tiered storage are rejected.
 	TierAdmin TierAdmin
+	// DamageAdmin may be nil; then requests to scrub or to give up records are rejected.
+	DamageAdmin DamageAdmin
 	// SteadyLatency returns a topic's time-weighted acknowledgement latency on this node, since its start and in a recent window. May be
 	// nil.
 	SteadyLatency func(topic record.TopicID, window time.Duration) dialect.SteadyLatency

@@ -129,6 +129,7 @@ func (c *Client) healthOf(ctx context.Context, v *View, facts, fenced []NodeFact
 	h.addDeadLetters(facts)
 	h.addMirrors(v.Controller, facts)
 	h.addTier(facts)
+	h.addDamage(facts)
 	h.addNodes(facts)
 	h.addWrites(v, facts, fenced)
 	h.addSkew(v, facts)

@@ -35,6 +35,8 @@ type NodeFacts struct {
 	Mirrors []metadata.MirrorSummary `json:"mirrors,omitempty"` // only from the controller; without topics, and with one stop at most
 
 	Tier *TierFacts `json:"tier,omitempty"` // absent without tier.url and tiered topics
+
+	Damage *DamageFacts `json:"damage,omitempty"` // absent from earlier releases
 }
 
 // LogSizes summarizes the sizes of a node's replicas, in bytes.
