@@ -189,7 +189,19 @@ func (d *Dir) scheduleDelete(dir string, tp topicPartition, id record.PartitionI
 
 // Park quarantines a directory that is not in the cluster metadata by renaming it to *-stray. Only an operator removes it.
 func (f *Found) Park() error {
+	return f.park("set aside data of a topic that the cluster does not know: delete the directory manually if it is not needed")
+}
+
+// ParkDamaged is Park for a log that is too damaged to be opened.
+func (f *Found) ParkDamaged() error {
+	return f.park("set aside a damaged log: delete the directory manually once the replica is in sync again")
+}
+
+func (f *Found) park(message string) error {
 	to := fmt.Sprintf("%s.%s%s", f.path, f.ID.Topic, straySuffix)
+	if _, err := f.dir.fs.Stat(to); err == nil { // an earlier log of this partition
+		to = fmt.Sprintf("%s.%s%s", f.path, record.NewTopicID(), straySuffix)
+	}
 	if err := f.dir.handleError(f.dir.fs.Rename(f.path, to)); err != nil {
 		return fmt.Errorf("park %s: %w", f.tp.dirName(), err)
 	}
@@ -197,7 +209,7 @@ func (f *Found) Park() error {
 		return fmt.Errorf("park %s: %w", f.tp.dirName(), err)
 	}
 	f.dir.forget(f.ID)
-	f.dir.logger.Warn("set aside data of a topic that the cluster does not know: delete the directory manually if it is not needed", "dir", to)
+	f.dir.logger.Warn(message, "dir", to)
 	return nil
 }
 

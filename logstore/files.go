@@ -42,10 +42,11 @@ const (
 	truncatedSuffix = ".cut"     // the truncated copy of a segment that still has readers
 	swapSuffix      = ".swap"    // Kafka's compaction
 	tmpSuffix       = ".tmp"
-	cleanedSuffix   = ".cleaned"       // a segment that a compaction pass writes
-	mergeFile       = "cordwood-merge" // names segments that a cleaned one replaces: see swap.go
-	deleteSuffix    = "-delete"        // a partition's directory that is about to be deleted
-	straySuffix     = "-stray"         // a partition's directory that the metadata does not know, kept for an operator
+	cleanedSuffix   = ".cleaned"        // a segment that a compaction pass writes
+	mergeFile       = "cordwood-merge"  // names segments that a cleaned one replaces: see swap.go
+	asidePrefix     = "cordwood-aside-" // a subdirectory of a partition: see set_aside.go
+	deleteSuffix    = "-delete"         // a partition's directory that is about to be deleted
+	straySuffix     = "-stray"          // a partition's directory that the metadata does not know, kept for an operator
 )
 
 // chunkSize is the unit of reading, validating and writing. It fits in the CPU cache.

@@ -124,6 +124,8 @@ type Log struct {
 	remoteEndRaised atomic.Bool  // the next tick applies local retention
 
 	maintenanceMu sync.Mutex
+	settingAside  *asideDir                  // see beginSetAside; guarded by maintenanceMu
+	aside         atomic.Pointer[[]asideDir] // replaced under maintenanceMu
 
 	safePoint    atomic.Int64 // below it every replica has cleaned its log: see SetSafePoint
 	cleaning     atomic.Bool  // a compaction pass is under way

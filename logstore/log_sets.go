@@ -14,6 +14,7 @@ type logSets struct {
 	mu        sync.Mutex
 	compacted logSet // LogConfig.Compact is set
 	openTxns  logSet // HasOpenTxns is true
+	aside     logSet // segment files were set aside
 }
 
 type logSet map[*Log]struct{}
@@ -37,6 +38,7 @@ func (l *Log) updateSets() {
 	open := l.registered.Load() && !l.closed.Load()
 	sets.compacted.update(l, open && l.config.Load().Compact)
 	sets.openTxns.update(l, open && l.HasOpenTxns())
+	sets.aside.update(l, open && len(l.asideDirs()) > 0)
 }
 
 // compactedLogs returns the open logs that are configured for compaction, in no particular order.
@@ -52,4 +54,11 @@ func (d *Dir) LogsWithOpenTxns() []*Log {
 	d.sets.mu.Lock()
 	defer d.sets.mu.Unlock()
 	return slices.Collect(maps.Keys(d.sets.openTxns))
+}
+
+// LogsWithSetAside returns the open logs of which a repair has set aside segment files, in no particular order.
+func (d *Dir) LogsWithSetAside() []*Log {
+	d.sets.mu.Lock()
+	defer d.sets.mu.Unlock()
+	return slices.Collect(maps.Keys(d.sets.aside))
 }

@@ -70,6 +70,10 @@ func (l *Log) openFound(f *Found, plan RecoveryPlan) (err error) {
 			return err
 		}
 	}
+	if plan.Damaged {
+		l.beginSetAside()
+		defer l.endSetAside()
+	}
 	if plan.Cut && !truncating {
 		if err := l.beginTruncation(); err != nil {
 			return err
@@ -206,7 +210,7 @@ func (l *Log) endMerge() error {
 }
 
 // removeLeftovers deletes temporary files of interrupted operations, and reports whether a truncation was interrupted before it was
-// durable.
+// durable. It also lists the directories that were set aside.
 func (l *Log) removeLeftovers() (truncating bool, err error) {
 	entries, err := l.dir.fs.ReadDir(l.path)
 	if err != nil {
@@ -215,6 +219,9 @@ func (l *Log) removeLeftovers() (truncating bool, err error) {
 	for _, e := range entries {
 		n := e.Name()
 		truncating = truncating || n == truncationFile
+		if d, ok := parseAsideDir(n); ok {
+			l.setAsideDirs(append(l.asideDirs(), d))
+		}
 		if strings.HasSuffix(n, deletedSuffix) || strings.HasSuffix(n, truncatedSuffix) || strings.HasSuffix(n, tmpSuffix) ||
 			strings.HasSuffix(n, cleanedSuffix) || l.isLeftoverTxnIndex(n) {
 			if err := l.dir.fs.Remove(l.file(n)); err != nil {
@@ -244,6 +251,10 @@ func (l *Log) truncateFound(f *Found, plan RecoveryPlan) (segs []*segment, size 
 		keep = f.stopSegment + 1
 		if f.kind == corruptGap {
 			keep = f.stopSegment
+		} else if plan.Damaged { // first, while a full disk can still fail the call without harm
+			if err := l.copyAside(segmentPath(l.path, f.segs[f.stopSegment].base, logSuffix)); err != nil {
+				return nil, 0, l.dir.handleError(err)
+			}
 		}
 		for i := len(f.segs) - 1; i >= keep; i-- {
 			if err := l.removeSegment(l.foundSegment(f.segs[i].base, 0)); err != nil {

@@ -20,7 +20,7 @@ import (
 func (l *Log) Truncate(end int64) error { return l.truncate(end, false) }
 
 // Salvage is Truncate for a log that is corrupt after end. It keeps the readable prefix even of a compacted log, because no other
-// replica may have the data.
+// replica may have the data, and sets aside the segment files that it removes or shortens.
 func (l *Log) Salvage(end int64) error { return l.truncate(end, true) }
 
 func (l *Log) truncate(end int64, salvage bool) error {
@@ -30,6 +30,10 @@ func (l *Log) truncate(end int64, salvage bool) error {
 	defer l.mu.Unlock()
 	if err := l.writable(); err != nil {
 		return err
+	}
+	if salvage {
+		l.beginSetAside()
+		defer l.endSetAside()
 	}
 	defer l.dir.schedule.add(l, time.Time{}) // the active segment may be another one now
 	v := l.view.Load()
@@ -47,6 +51,11 @@ func (l *Log) truncate(end int64, salvage bool) error {
 	i, pos, at, err := l.truncationPoint(v, end)
 	if err != nil {
 		return l.wrapErr("truncate", err)
+	}
+	if salvage { // first, while a full disk can still fail the call without harm
+		if err := l.copyAside(v.segs[i].file); err != nil {
+			return l.wrapErr("truncate", l.dir.handleError(err))
+		}
 	}
 	if at <= v.start || at < l.state.Load().completeAt && !salvage { // the next batch may begin below the start
 		if err := l.lowerCheckpoint(v.start); err != nil {
@@ -231,8 +240,18 @@ func (l *Log) endTruncation(seg *segment) error {
 	return err
 }
 
-// removeSegment deletes a segment's files immediately. Current readers keep them open.
+// removeSegment deletes a segment's files immediately, or sets aside its batches: see beginSetAside. Current readers keep them open.
 func (l *Log) removeSegment(s *segment) error {
+	if l.settingAside != nil {
+		if err := l.moveAside(s.file); err != nil {
+			return l.dir.handleError(fmt.Errorf("set aside %s: %w", s.file, err))
+		}
+	}
+	return l.deleteSegment(s)
+}
+
+// deleteSegment is removeSegment without setting anything aside, so it does not need maintenanceMu.
+func (l *Log) deleteSegment(s *segment) error {
 	l.dir.handles.drop(s.key())
 	l.dir.handles.drop(s.indexKey())
 	l.dir.handles.drop(s.timeKey())
@@ -331,6 +350,11 @@ func (l *Log) replaceWithPrefix(name string, pos int64) (vfs.File, error) {
 func (l *Log) Reset(start int64, startEpoch int32) error {
 	l.maintenanceMu.Lock()
 	defer l.maintenanceMu.Unlock()
+	return l.resetTo(start, startEpoch)
+}
+
+// resetTo is Reset with maintenanceMu held.
+func (l *Log) resetTo(start int64, startEpoch int32) error {
 	l.mu.Lock()
 	defer l.mu.Unlock()
 	if err := l.writable(); err != nil {
@@ -419,7 +443,7 @@ func (l *Log) rebase(base int64) error {
 		return err
 	}
 	l.rewrites.Add(1)
-	if err := l.removeSegment(old); err != nil {
+	if err := l.deleteSegment(old); err != nil {
 		return l.dir.markOffline(err)
 	}
 	l.publish(func(v *view) {

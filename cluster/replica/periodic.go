@@ -188,6 +188,7 @@ func (m *Manager) diskLoop(ctx context.Context) {
 			continue
 		}
 		saved = now
+		m.deleteSetAside()
 		if err := m.opt.Dir.Checkpoint(); err != nil {
 			m.opt.Logger.Warn("failed to write the checkpoint files: retrying", "err", err)
 		}

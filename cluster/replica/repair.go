@@ -103,10 +103,10 @@ func (m *Manager) openAgain(s *damagedLog, cfg logstore.LogConfig) (*logstore.Lo
 	return found.Open(cfg, j)
 }
 
-// replace deletes a log that cannot even be opened, and creates an empty one in its place.
+// replace sets aside a log that cannot even be opened, and creates an empty one in its place.
 func (m *Manager) replace(f *logstore.Found, t *metadata.Topic, rec *metadata.Partition) (*logstore.Log, error) {
 	m.opt.Logger.Warn("cannot open a damaged log: replacing it with a copy of its leader's", "topic", t.Name, "partition", rec.ID.Partition)
-	if err := f.Delete(); err != nil {
+	if err := f.ParkDamaged(); err != nil {
 		return nil, err
 	}
 	return m.opt.Dir.Create(t.Name, rec.ID, m.config(t, rec))
@@ -159,7 +159,7 @@ func (p *Partition) resync() error {
 	p.mu.Lock()
 	p.setFollower(nil)
 	p.mu.Unlock()
-	if err := p.log.Reset(0, record.NoEpoch); err != nil {
+	if err := p.log.ResetDamaged(); err != nil {
 		return err
 	}
 	p.repaired()

@@ -135,7 +135,13 @@ func (m *Manager) openAtStartup(id record.PartitionID, image *metadata.Image, cl
 			return fmt.Errorf("open the log of %s-%d: %w", t.Name, id.Partition, err)
 		}
 	}
-	return m.reconcile(id, image)
+	err := m.reconcile(id, image)
+	repairAwaitsSpace := errors.Is(err, record.ErrDirFull) && m.periodic.damagedLogOf(id) != nil
+	if repairAwaitsSpace { // it is retried, and must not keep the other replicas from starting
+		m.opt.Logger.Warn("the repair of a damaged replica waits for disk space", "partition", id.String(), "err", err)
+		return nil
+	}
+	return err
 }
 
 // recoveryClass returns the restart class for log recovery. The controller's class covers only the previous broker epoch. If that

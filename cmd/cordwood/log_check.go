@@ -7,6 +7,7 @@ import (
 	"io"
 	"path/filepath"
 
+	"cordwood/logstore"
 	"cordwood/logstore/record"
 	"cordwood/logstore/vfs"
 )
@@ -79,7 +80,7 @@ func (v *checkView) walk(ctx context.Context, disk vfs.FS, dir string) error {
 		return err
 	}
 	for _, e := range entries {
-		if e.IsDir() {
+		if e.IsDir() && !logstore.IsSetAside(e.Name()) {
 			if err := v.walk(ctx, disk, filepath.Join(dir, e.Name())); err != nil {
 				return err
 			}

@@ -1,0 +1,84 @@
+package replica
+
+import (
+	"path"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"cordwood/fsm/metadata"
+	"cordwood/logstore/record"
+)
+
+// segmentFiles returns the content of the segment files in a directory, by name.
+func segmentFiles(t *testing.T, n *member, dir string) map[string]string {
+	t.Helper()
+	entries, err := n.disk.ReadDir(dir)
+	require.NoError(t, err)
+	files := map[string]string{}
+	for _, e := range entries {
+		if path.Ext(e.Name()) != ".log" {
+			continue
+		}
+		f, err := n.disk.Open(path.Join(dir, e.Name()))
+		require.NoError(t, err)
+		size, err := f.Size()
+		require.NoError(t, err)
+		b := make([]byte, size)
+		_, err = f.ReadAt(b, 0)
+		require.NoError(t, err)
+		require.NoError(t, f.Close())
+		files[e.Name()] = string(b)
+	}
+	return files
+}
+
+const firstAsideDir = "/data/t-0/cordwood-aside-0-1"
+
+func TestKeepsEmptiedLogUntilReplicaIsCertified(t *testing.T) {
+	w, a, b := damagedFollower(t)
+	before := segmentFiles(t, b, "/data/t-0")
+	b.heartbeat()
+	w.replayAll()
+	require.EqualValues(t, 0, b.part().log.EndOffset())
+	b.m.deleteSetAside()
+	require.Equal(t, before, segmentFiles(t, b, firstAsideDir))
+
+	for range 60 {
+		b.round(1)
+		w.now = w.now.Add(proposeRetry + retryMax)
+		a.tick()
+		w.replayAll()
+	}
+	require.Equal(t, b.be, w.head().Member(2).Cert)
+	b.m.deleteSetAside()
+	require.EqualValues(t, 30, b.part().log.FlushedOffset())
+	_, err := b.disk.Stat(firstAsideDir)
+	require.Error(t, err)
+	require.Empty(t, b.dir.LogsWithSetAside())
+}
+
+func TestKeepsSalvagedSegmentsAfterUnsafeElection(t *testing.T) {
+	w := newWorld(t, 1)
+	id := w.create(1, 1)
+	w.replayAll()
+	a := w.nodes[1]
+	for i := range 30 {
+		a.produce(1, newBatch(i))
+	}
+	flip(t, a, 0, int64(len(newBatch(0)))+70)
+	before := segmentFiles(t, a, "/data/t-0")
+	a.m.OnDamage(a.part().log, "a read found it")
+	a.heartbeat()
+	w.replayAll()
+	reports := a.m.Reports([]record.PartitionID{id})
+	require.Len(t, reports, 1)
+	require.EqualValues(t, 1, reports[0].End)
+	r := w.do(&metadata.UnsafeElect{Elections: []metadata.UnsafeElection{{Partition: id, Epoch: w.head().LeaderEpoch, Leader: w.epoch(1),
+		Reports: []metadata.ReplicaReport{{Broker: w.epoch(1), LastEpoch: reports[0].LastEpoch, End: reports[0].End, HW: reports[0].HW}}}}})
+	require.NoError(t, r.Items[0])
+	w.replayAll()
+	require.True(t, a.m.completeAgain(a.part().log))
+	a.m.deleteSetAside()
+	require.Equal(t, before, segmentFiles(t, a, firstAsideDir), "they are the only copy")
+}
