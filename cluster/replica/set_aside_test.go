@@ -8,6 +8,7 @@ import (
 
 	"cordwood/fsm/metadata"
 	"cordwood/logstore/record"
+	"cordwood/logstore/vfs"
 )
 
 // segmentFiles returns the content of the segment files in a directory, by name.
@@ -81,4 +82,29 @@ func TestKeepsSalvagedSegmentsAfterUnsafeElection(t *testing.T) {
 	require.True(t, a.m.completeAgain(a.part().log))
 	a.m.deleteSetAside()
 	require.Equal(t, before, segmentFiles(t, a, firstAsideDir), "they are the only copy")
+}
+
+func TestStartsWhileRepairWaitsForSpace(t *testing.T) {
+	w, _, b := damagedFollower(t)
+	b.heartbeat()
+	b.crash(vfs.CrashKeep, 1)
+	before := segmentFiles(t, b, "/data/t-0")
+	b.disk.SetCapacity(int64(len(before["00000000000000000000.log"]))/2 + usedBytes(t, b.disk))
+	require.NoError(t, b.open())
+	require.Nil(t, b.part())
+	require.Equal(t, before, segmentFiles(t, b, "/data/t-0"))
+
+	b.disk.SetCapacity(0)
+	b.settle()
+	w.replayAll()
+	require.NotNil(t, b.part())
+	require.Equal(t, before, segmentFiles(t, b, firstAsideDir))
+}
+
+func usedBytes(t *testing.T, disk *vfs.Mem) int64 {
+	const capacity = 1 << 30
+	disk.SetCapacity(capacity)
+	free, _, err := disk.Usage("/data")
+	require.NoError(t, err)
+	return capacity - free
 }
