@@ -18,12 +18,6 @@ import (
 // therefore set aside, in a subdirectory of the partition. Its name has the loss epoch at that time: as long as no unsafe election has
 // followed, a replica that is complete again has every committed record that the files have.
 
-// IsSetAside reports whether a subdirectory of a partition, by its name, holds segment files that are no longer part of the log.
-func IsSetAside(name string) bool {
-	_, ok := parseAsideDir(name)
-	return ok
-}
-
 // asideDir is a subdirectory with segment files that were set aside.
 type asideDir struct {
 	name      string

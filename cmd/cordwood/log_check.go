@@ -6,8 +6,8 @@ import (
 	"fmt"
 	"io"
 	"path/filepath"
+	"strings"
 
-	"cordwood/logstore"
 	"cordwood/logstore/record"
 	"cordwood/logstore/vfs"
 )
@@ -80,7 +80,8 @@ func (v *checkView) walk(ctx context.Context, disk vfs.FS, dir string) error {
 		return err
 	}
 	for _, e := range entries {
-		if e.IsDir() && !logstore.IsSetAside(e.Name()) {
+		setAside := strings.HasPrefix(e.Name(), "cordwood-aside-") // by a repair, so no longer part of a log
+		if e.IsDir() && !setAside {
 			if err := v.walk(ctx, disk, filepath.Join(dir, e.Name())); err != nil {
 				return err
 			}
