@@ -14,8 +14,8 @@ import (
 )
 
 // A damaged log is repaired by truncating or emptying it, and fetching the rest from its leader. The leader's log may turn out to be
-// damaged too, or there may be no other replica, so what a repair removes can hold the only intact copy of a record. Those segment files are
-// therefore set aside, in a subdirectory of the partition. Its name has the loss epoch at that time: as long as no unsafe election has
+// damaged too, or there may be no other replica, so what a repair removes can hold the only intact copy of a record. Those segment files
+// are therefore set aside, in a subdirectory of the partition. Its name has the loss epoch at that time: as long as no unsafe election has
 // followed, a replica that is complete again has every committed record that the files have.
 
 // asideDir is a subdirectory with segment files that were set aside.
