@@ -22,8 +22,11 @@ type release struct {
 	level  int32 // its highest metadata level
 }
 
+// beforeLevel12 is the last release without tiered storage, share groups and steady latency.
+var beforeLevel12 = release{"0c2e619", metadata.ImportLevel}
+
 var releases = []release{
-	{"55a8a71", metadata.QuorumLevel}, {"02c3329", metadata.AccessLevel}, {"0c2e619", metadata.ImportLevel},
+	{"55a8a71", metadata.QuorumLevel}, {"02c3329", metadata.AccessLevel}, beforeLevel12,
 	{"cae477e", metadata.ShareGroupsLevel},
 }
 

@@ -143,7 +143,7 @@ func TestShareWritesDoNotReloadAnUnwritableShard(t *testing.T) {
 
 func TestShareWithAnOlderRelease(t *testing.T) {
 	e2e.OptIn(t, "share-groups")
-	older := releases[len(releases)-1].build(t)
+	older := beforeLevel12.build(t)
 	c := e2e.Prepare(t, 3, harness.Options{})
 	old := c.Nodes[2]
 	old.Use(older)

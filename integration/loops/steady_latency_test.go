@@ -73,7 +73,7 @@ func TestSteadyLatencyOmitsIdleTime(t *testing.T) {
 
 func TestSteadyLatencyOfAReleasedLeaderIsUnknown(t *testing.T) {
 	e2e.OptIn(t, "steady-latency")
-	c := e2e.Start(t, 3, harness.Options{Binary: releases[len(releases)-1].build(t)})
+	c := e2e.Start(t, 3, harness.Options{Binary: beforeLevel12.build(t)})
 	e2e.RestartAs(t, c.Node(2), e2e.Binary(t))
 	e2e.AwaitUnfenced(t, c.Node(1), c.Node(2), time.Minute)
 	c.AwaitMetadata()
