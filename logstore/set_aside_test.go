@@ -2,6 +2,7 @@ package logstore
 
 import (
 	"context"
+	"io/fs"
 	"path"
 	"testing"
 
@@ -55,11 +56,16 @@ func TestRecoverySetsAsideWhatItCuts(t *testing.T) {
 	require.NoError(t, l.DeleteSetAside(l.SetAsideIn(1)))
 	require.Equal(t, before, d.segmentBytes(l.file("cordwood-aside-0-1")))
 
+	prefix := d.segmentBytes(l.path)
 	require.NoError(t, l.ResetDamaged())
 	require.Equal(t, before, d.segmentBytes(l.file("cordwood-aside-0-1")), "a second repair has its own directory")
-	require.Len(t, d.segmentBytes(l.file("cordwood-aside-0-2")), 1)
+	require.Equal(t, prefix, d.segmentBytes(l.file("cordwood-aside-0-2")))
 	require.NoError(t, l.DeleteSetAside(l.SetAsideIn(0)))
 	require.Empty(t, d.LogsWithSetAside())
+	for _, name := range []string{"cordwood-aside-0-1", "cordwood-aside-0-2"} {
+		_, err := d.mem.Stat(l.file(name))
+		require.ErrorIs(t, err, fs.ErrNotExist)
+	}
 }
 
 func TestRecoveryWithoutSpaceCutsNothingAndCanBeRetried(t *testing.T) {

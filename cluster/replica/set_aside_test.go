@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"io/fs"
 	"path"
 	"testing"
 
@@ -55,7 +56,7 @@ func TestKeepsEmptiedLogUntilReplicaIsCertified(t *testing.T) {
 	b.m.deleteSetAside()
 	require.EqualValues(t, 30, b.part().log.FlushedOffset())
 	_, err := b.disk.Stat(firstAsideDir)
-	require.Error(t, err)
+	require.ErrorIs(t, err, fs.ErrNotExist)
 	require.Empty(t, b.dir.LogsWithSetAside())
 }
 
