@@ -159,6 +159,8 @@ type Storage struct {
 	RetentionCheckInterval Duration `key:"retention_check_interval" default:"5m" unit:"duration"`
 	CompactionInterval     Duration `key:"compaction_interval" default:"15s" unit:"duration"`
 	CompactionRate         ByteSize `key:"compaction_rate" default:"64MiB" unit:"size"`
+	ScrubPeriod            Duration `key:"scrub_period" default:"7d" unit:"duration"`
+	ScrubRate              ByteSize `key:"scrub_rate" default:"64MiB" unit:"size"`
 	FlushMessages          int64    `key:"flush_messages" default:"0" unit:"number"`
 	FlushMS                Duration `key:"flush_ms" default:"0s" unit:"duration"`
 	DiskStop               ByteSize `key:"disk_stop" default:"1GiB" unit:"size"`

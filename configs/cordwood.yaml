@@ -190,6 +190,10 @@ storage:
   compaction_interval: 15s
   # Maximum compaction I/O in bytes per second. 0: no limit.
   compaction_rate: 64MiB
+  # Time within which the node reads all its logs and raft's files from disk, to find damage. 0s: only cordwood cluster scrub does.
+  scrub_period: 7d
+  # Maximum scrub I/O in bytes per second. The periodic scrub reads only as fast as its period requires. 0: no limit.
+  scrub_rate: 64MiB
   # Number of records after which a log is flushed to disk (fsync). 0: disabled; replication provides durability.
   flush_messages: 0
   # Time after which a log is flushed to disk (fsync). 0s: disabled.

@@ -249,6 +249,9 @@ func (c *checker) storage() {
 		c.errorf("storage.producer_id_expiration", "must be at least 1ms")
 	}
 	c.positive("storage.retention_check_interval", s.RetentionCheckInterval)
+	if s.ScrubPeriod != 0 && s.ScrubPeriod.Std() < time.Second {
+		c.errorf("storage.scrub_period", "must be at least 1s; 0s disables it")
+	}
 	if s.FlushMessages < 0 {
 		c.errorf("storage.flush_messages", "%d is negative; 0 disables it", s.FlushMessages)
 	}

@@ -29,6 +29,7 @@
 //	login.hashers         CPU to hash passwords                  P/2              wait
 //	api.fetchMemory       parked fetches                         WaitingBytes     park for at most 100 ms
 //	conn.queue            pending responses of one connection    PendingMax       stop reading
+//	api.repairReads       reads for other nodes' repairs         4                wait
 //	api.adminMemory       requests that wait for a controller    WaitingBytes/2   try only once
 //	budget.encoders       CPU and uncounted memory to encode     2P               wait; large requests use largeRequests
 //	budget                large responses, small responses       7/8, all         release the encoder and wait (*)

@@ -63,6 +63,7 @@ func (h *history) note(d *metadata.Delta, at time.Time) {
 			delete(h.changes, id)
 			delete(h.losses, lossKey{PartitionID: id})
 			delete(h.losses, lossKey{PartitionID: id, transaction: true})
+			delete(h.losses, lossKey{PartitionID: id, givenUp: true})
 			continue
 		}
 		h.keep(id, p)

@@ -16,31 +16,36 @@ const lossReportPeriod = time.Hour
 type lossKey struct {
 	record.PartitionID
 	transaction bool // see dialect.PossibleLoss
+	givenUp     bool // damaged ranges
 }
 
 // possibleLoss summarizes the recent losses of one lossKey.
 type possibleLoss struct {
 	from int64     // lowest offset that may have been lost
+	end  int64     // of the highest range that was given up; else 0
 	at   time.Time // of the last loss; zero if it preceded this node's start
 }
 
-// noteLosses records the unsafe elections of a delta. The caller holds mu.
+// noteLosses records the unsafe elections of a delta, and the ranges that it gives up. The caller holds mu.
 func (h *history) noteLosses(d *metadata.Delta, at time.Time) {
 	for _, e := range d.Events {
-		if e.Unsafe == nil {
-			continue
+		switch {
+		case e.Unsafe != nil:
+			from, _ := e.Lost()
+			h.addLoss(lossKey{PartitionID: e.Partition}, possibleLoss{from: from, at: at})
+		case e.Range != nil:
+			h.addLoss(lossKey{PartitionID: e.Partition, givenUp: true}, possibleLoss{from: e.Range.From, end: e.Range.End, at: at})
 		}
-		from, _ := e.Lost()
-		h.addLoss(lossKey{PartitionID: e.Partition}, from, at)
 	}
 }
 
-// addLoss records that a partition may have lost records from an offset on. The caller holds mu.
-func (h *history) addLoss(id lossKey, from int64, at time.Time) {
-	if earlier, ok := h.losses[id]; ok && at.Sub(earlier.at) < lossReportPeriod {
-		from = min(from, earlier.from)
+// addLoss records that a partition may have lost records. The caller holds mu.
+func (h *history) addLoss(id lossKey, loss possibleLoss) {
+	if earlier, ok := h.losses[id]; ok && loss.at.Sub(earlier.at) < lossReportPeriod {
+		loss.from = min(loss.from, earlier.from)
+		loss.end = max(loss.end, earlier.end)
 	}
-	h.losses[id] = possibleLoss{from, at}
+	h.losses[id] = loss
 }
 
 // recentLosses returns the partitions that may have lost records within lossReportPeriod, in no particular order.
@@ -50,7 +55,7 @@ func (h *history) recentLosses(image *metadata.Image, now time.Time) (out []dial
 	h.mu.Unlock()
 	for id, l := range losses {
 		if t := image.TopicByID(id.Topic); t != nil && now.Sub(l.at) < lossReportPeriod {
-			out = append(out, dialect.PossibleLoss{Topic: t.Name, Partition: id.Partition, From: l.from, Transaction: id.transaction})
+			out = append(out, dialect.PossibleLoss{Topic: t.Name, Partition: id.Partition, From: l.from, End: l.end, Transaction: id.transaction})
 		}
 	}
 	return out

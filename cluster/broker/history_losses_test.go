@@ -28,4 +28,10 @@ func TestPossibleLossIsReportedForAnHour(t *testing.T) {
 	elect(9, now)
 	require.Equal(t, []dialect.PossibleLoss{{Topic: "t", From: 5}}, w.h.recentLosses(image, now.Add(time.Hour-1)))
 	require.Empty(t, w.h.recentLosses(image, now.Add(time.Hour)))
+
+	later := now.Add(time.Hour)
+	w.h.noteLosses(&metadata.Delta{Events: []metadata.Event{
+		{Partition: id, Range: &metadata.LostRange{From: 30, End: 40}}, {Partition: id, Range: &metadata.LostRange{From: 10, End: 20}},
+	}}, later)
+	require.Equal(t, []dialect.PossibleLoss{{Topic: "t", From: 10, End: 40}}, w.h.recentLosses(image, later))
 }

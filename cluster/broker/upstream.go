@@ -26,6 +26,8 @@ const (
 	purposeAudit   = "audit"
 	purposeMeter   = "meter"
 	purposeUsage   = "usage"
+	purposeRepair  = "repair"
+	purposeYield   = "yield"
 )
 
 // Versions of the requests that only nodes send: the newest that the codec knows.

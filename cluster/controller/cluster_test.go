@@ -242,7 +242,8 @@ type testBroker struct {
 	logged   map[record.PartitionID]int32                      // epochs of those reports
 	mute     bool                                              // it reports nothing
 	finishes []metadata.Finish                                 // for the next heartbeat
-	ready    []metadata.LeaderTransfer                         // the same: its successors are ready
+	damaged  []record.PartitionID                              // its replicas with a damaged range
+	ready    []metadata.LeaderTransfer                         // for the next heartbeat: its successors are ready
 	want     kmsg.BrokerHeartbeatRequest                       // wishes
 	last     *kmsg.BrokerHeartbeatResponse
 	stopped  chan struct{}
@@ -368,7 +369,7 @@ func (b *testBroker) step(incarnation uuid.UUID) {
 	b.mu.Lock()
 	req.BrokerID, req.BrokerEpoch, req.CurrentMetadataOffset = b.id, epoch, epoch
 	req.WantFence, req.WantShutdown = b.want.WantFence, b.want.WantShutdown
-	extra := dialect.HeartbeatExtra{Reports: b.report(c.Image()), Finish: b.finishes, Ready: b.ready}
+	extra := dialect.HeartbeatExtra{Reports: b.report(c.Image()), Finish: b.finishes, Ready: b.ready, Unrepaired: b.damaged}
 	b.finishes, b.ready = nil, nil
 	b.mu.Unlock()
 	extra.Set(req)

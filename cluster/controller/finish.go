@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"slices"
 
 	"cordwood/fsm/metadata"
 )
@@ -13,6 +14,10 @@ var changes = []metadata.Change{metadata.ChangeReplicas, metadata.ChangeRule, me
 // detects rejected items from the image.
 func (t *term) finish(ctx context.Context, items []metadata.Finish) error {
 	before := t.c.Image()
+	items = slices.DeleteFunc(items, func(f metadata.Finish) bool { return t.heldForRepair(before, f.Partition) })
+	if len(items) == 0 {
+		return nil
+	}
 	res, err := t.c.Propose(ctx, &metadata.FinishChange{Items: items})
 	if err != nil {
 		return err

@@ -82,8 +82,12 @@ func (t *term) handleExtra(ctx context.Context, be metadata.BrokerEpoch, extra *
 			return fmt.Errorf("committed records missing: %w", err) // the replica sends it again
 		}
 	}
+	if err := t.giveUpRanges(ctx, be, extra.Lost); err != nil {
+		return err
+	}
 	t.reconciler.onHeartbeat(be, extra)
 	t.operations.fitness.note(be.ID, extra)
+	t.holds.note(t.c.Image(), be, extra.Unrepaired)
 	if len(extra.Certify) > 0 {
 		if _, err := t.c.Propose(ctx, &metadata.Certify{Items: extra.Certify}); err != nil {
 			return fmt.Errorf("certify: %w", err) // the leader retries; it detects rejected items from the image

@@ -39,7 +39,8 @@ func newMetrics(c *Controller) *metrics {
 		fencings: prometheus.NewCounter(counter("cordwood_controller_fencings_total",
 			"Brokers fenced by this controller because their session expired.")),
 		dataLoss: prometheus.NewCounter(counter("cordwood_data_loss_possible_total",
-			"Unsafe elections made by this node as the controller, and transactions with an unknown outcome that it aborted as a leader: "+
+			"Unsafe elections and damaged ranges that were given up with this node as the controller, and transactions with an unknown "+
+				"outcome that it aborted as a leader: "+
 				"acknowledged records may be lost.")),
 		elections: prometheus.NewCounterVec(counter("cordwood_controller_elections_total",
 			"Leader elections proposed by this controller, excluding those that are part of fencing a broker."), []string{"kind"}),

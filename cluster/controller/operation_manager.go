@@ -63,6 +63,9 @@ func (k *operationManager) step() {
 	}
 	k.term.reconciler.observe(image, &o)
 	o.Votes = op != nil && op.Kind == metadata.OperationDecommission && c.mayVote(op.Node)
+	if op != nil {
+		o.Held = k.term.holds.stalls(image, op)
+	}
 	k.mu.Lock()
 	var cmd metadata.Command
 	if op == nil || o.Usage != nil { // else the operation has only just begun

@@ -48,6 +48,7 @@ func (c *Controller) Operate(ctx context.Context, q dialect.OperationRequest) (*
 		term.reconciler.releaseLeaders()
 	}
 	if q.Action == dialect.OperationBegin && q.AcceptDataLoss {
+		term.holds.acceptLoss(res.Index)
 		if err := c.electAbandoned(ctx, res.Index); err != nil {
 			return nil, err
 		}

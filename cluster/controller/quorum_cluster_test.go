@@ -307,11 +307,24 @@ func TestFinishesChangesProvenByHeartbeats(t *testing.T) {
 	for _, b := range []*testBroker{b1, b2, b3} {
 		f.Evidence = append(f.Evidence, metadata.Evidence{Broker: metadata.BrokerEpoch{ID: b.id, Epoch: c.Image().BrokerEpoch(b.id)}})
 	}
-	b1.mu.Lock()
-	b1.finishes = []metadata.Finish{f}
-	b1.mu.Unlock()
-	tc.awaitLeader(id, "the target is in force",
-		func(p *metadata.Partition) bool { return fmt.Sprint(p.Replicas) == "[1 3]" && len(p.Adding) == 0 })
+	setDamaged := func(ids ...record.PartitionID) {
+		b3.mu.Lock()
+		defer b3.mu.Unlock()
+		b3.damaged = ids
+	}
+	setDamaged(id)
+	move := &metadata.Operation{Active: []metadata.PlannedMove{{Partition: id}}}
+	eventually(t, "the damage is known", func() bool { return len(c.active().holds.stalls(c.Image(), move)) == 1 })
+	require.NoError(t, c.active().finish(t.Context(), []metadata.Finish{f}))
+	require.Equal(t, []int32{1, 2}, partition(tc, id).Replicas, "node 2 may hold the only intact copy")
+
+	setDamaged()
+	tc.awaitLeader(id, "the target is in force", func(p *metadata.Partition) bool {
+		b1.mu.Lock()
+		defer b1.mu.Unlock()
+		b1.finishes = []metadata.Finish{f} // a leader repeats it
+		return fmt.Sprint(p.Replicas) == "[1 3]" && len(p.Adding) == 0
+	})
 	eventually(t, "it is counted", func() bool {
 		return counterValue(t, c.metrics.finishes.WithLabelValues(string(metadata.ChangeReplicas))) == 1
 	})

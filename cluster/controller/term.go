@@ -44,6 +44,7 @@ type term struct {
 	reconciler    *reconciler
 	voters        *voterManager
 	operations    *operationManager
+	holds         repairHolds
 	isrLog        *isrLog
 	events        chan metadata.Event // for logEvents
 	droppedEvents atomic.Int64        // because the channel was full
@@ -60,6 +61,7 @@ func newTerm(c *Controller, number uint64) *term {
 	t.reconciler = newReconciler(t)
 	t.voters = newVoterManager(t)
 	t.operations = newOperationManager(t)
+	t.holds.logs = loop.NewLogLimiter(time.Minute)
 	t.isrLog = newISRLog(t.log)
 	return t
 }
@@ -231,6 +233,9 @@ func (t *term) logEvent(e metadata.Event) {
 	if e.Unsafe != nil {
 		first, counted := e.Lost()
 		args = append(args, "mayBeGoneFrom", first, "committedBelow", counted)
+	}
+	if e.Range != nil {
+		args = append(args, "mayBeGoneFrom", e.Range.From, "mayBeGoneBelow", e.Range.End)
 	}
 	t.log.Log(t.ctx, level, "metadata changed", args...)
 }

@@ -57,7 +57,8 @@ func newClusterCommand(a *app) *cobra.Command {
 	health := newHealthCommand(a)
 	health.Use, health.Short = "health", "Check the cluster and list every problem"
 	return group("cluster", "Inspect, balance, upgrade and recover the cluster", nil,
-		info, health, newWatchCommand(a), newClusterBalance(a), newClusterConfig(a), newUpgradeCommand(a), newRecoverCommand(a))
+		info, health, newWatchCommand(a), newClusterBalance(a), newClusterConfig(a), newUpgradeCommand(a), newRecoverCommand(a),
+		newClusterScrub(a))
 }
 
 // noteUnreachable names the nodes that did not respond.

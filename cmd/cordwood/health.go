@@ -55,6 +55,12 @@ var nextCommands = map[string]string{
 	client.TierStoreUnavailable: "cordwood tier status",
 	client.TierUploadsStalled:   "cordwood tier status",
 	client.TierDeletionPaused:   "cordwood tier check",
+
+	client.RecordsDamaged:      "cordwood topic safety TOPIC/PARTITION",
+	client.RepairAwaitsUpgrade: "cordwood cluster upgrade",
+	client.DiskCorrupting:      "cordwood cluster scrub",
+	client.RaftFilesDamaged:    "cordwood cluster scrub",
+	client.ScrubOverdue:        "cordwood node info NODE",
 }
 
 func viewHealth(h *client.Health) *healthView {
@@ -104,11 +110,7 @@ func (v *healthView) table(w io.Writer, wide bool) {
 }
 
 func (r *reasonView) line(wide bool) string {
-	shown := r.Details
-	if !wide && len(shown) > detailsShown {
-		shown = append(shown[:detailsShown:detailsShown], fmt.Sprintf("and %d more (-o wide)", len(r.Details)-detailsShown))
-	}
-	line := fmt.Sprintf("%s  %d  %s", r.Kind, r.Count, strings.Join(shown, "; "))
+	line := fmt.Sprintf("%s  %d  %s", r.Kind, r.Count, strings.Join(shortList(r.Details, wide), "; "))
 	if r.Next != "" {
 		line += "   → " + r.Next
 	}

@@ -28,6 +28,8 @@ type nodeInfoView struct {
 	Followed    []string          `json:"followed"`
 	Problems    []client.Problem  `json:"problems"`
 
+	Damage *client.DamageFacts `json:"damage,omitempty"` // absent unless the node reports it
+
 	up time.Duration
 }
 
@@ -70,6 +72,7 @@ func viewNode(r *client.NodeReport) *nodeInfoView {
 	v.Drained, v.up = f.Drained, time.Duration(f.Up)*time.Millisecond
 	v.UpSince = time.UnixMicro(f.Now).Add(-v.up).UTC().Format(time.RFC3339)
 	v.Descriptors = &descriptorsView{f.Files, f.FilesMax}
+	v.Damage = f.Damage
 	if r.ClockAhead != nil {
 		v.Clock = &clockView{r.ClockAhead.Milliseconds(), r.ClockOf}
 	}
@@ -109,6 +112,15 @@ func (v *nodeInfoView) table(w io.Writer, wide bool) {
 	if c := v.Clock; c != nil && c.Of != v.ID {
 		row("CLOCK", "%s that of node %d", client.Ahead(time.Duration(c.AheadMillis)*time.Millisecond), c.Of)
 	}
+	if d := v.Damage; d != nil {
+		row("SCRUB", "%s", scrubSummary(d))
+		for _, line := range shortList(damageLines(d), wide) {
+			row("DAMAGED", "%s", line)
+		}
+		for _, line := range shortList(setAsideLines(d), wide) {
+			row("SET ASIDE", "%s", line)
+		}
+	}
 	throttleRows(w, []client.Node{v.Node})
 	if len(v.Problems) == 0 && v.Disk == nil {
 		fmt.Fprintln(w, "\nthis node did not respond: nothing is known about its disk, replicas and clock")
@@ -130,6 +142,37 @@ func (v *nodeInfoView) table(w io.Writer, wide bool) {
 		}
 		fmt.Fprintln(w, line)
 	}
+}
+
+func scrubSummary(d *client.DamageFacts) string {
+	text := "only on request"
+	if d.ScrubPeriod > 0 {
+		text = "every " + client.Roughly(time.Duration(d.ScrubPeriod)*time.Second)
+	}
+	if d.NeverScrubbed > 0 {
+		return text + "; " + count(d.NeverScrubbed, "replica") + " never scrubbed"
+	}
+	return text + "; all replicas within the last " + client.Roughly(time.Duration(d.ScrubAge+1)*time.Second)
+}
+
+func damageLines(d *client.DamageFacts) (lines []string) {
+	for _, r := range d.Ranges {
+		lines = append(lines, fmt.Sprintf("%s/%d offsets %s", r.Topic, r.Partition, offsetSpan(r.OffsetRange)))
+	}
+	if unlisted := d.Unrepaired - len(d.Ranges); unlisted > 0 {
+		lines = append(lines, count(unlisted, "range")+" not listed")
+	}
+	return lines
+}
+
+func setAsideLines(d *client.DamageFacts) (lines []string) {
+	for _, f := range d.SetAside {
+		lines = append(lines, fmt.Sprintf("%s: %s, offsets %s", f.Path, client.Bytes(f.Bytes), offsetSpan(f.OffsetRange)))
+	}
+	if unlisted := d.SetAsideFiles - len(d.SetAside); unlisted > 0 {
+		lines = append(lines, fmt.Sprintf("%s not listed; %s in all", count(unlisted, "file"), client.Bytes(d.SetAsideBytes)))
+	}
+	return lines
 }
 
 // partitionSummary counts partitions and names the first ones, or with wide all.

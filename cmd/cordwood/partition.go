@@ -16,7 +16,7 @@ import (
 
 func newPartitionCommand(a *app) *cobra.Command {
 	return group("partition", "Move partitions, elect leaders, show history", []string{"partitions"},
-		newPartitionMove(a), newPartitionElect(a), newPartitionHistory(a))
+		newPartitionMove(a), newPartitionElect(a), newPartitionHistory(a), newPartitionGiveUp(a))
 }
 
 // moveView is the state of a move.

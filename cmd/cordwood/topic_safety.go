@@ -43,6 +43,7 @@ func newTopicSafety(a *app) *cobra.Command {
 			"  safe     the records are kept, and the partition elects a leader and accepts writes again by itself\n" +
 			"  offline  no record is lost, but the partition accepts no writes until some of the nodes are back\n" +
 			"  lost     no surviving node has the records, or a leader without them is elected\n\n" +
+			"Damaged copies do not count. Damage that nobody has read is unknown until a scrub, whose time is shown for each replica.\n" +
 			"--if-down assumes that these nodes are killed now and do not come back.",
 		Example:           "  cordwood topic safety orders\n  cordwood topic safety orders/0 --if-down 1,2 -o json",
 		ValidArgsFunction: a.completeTopics,

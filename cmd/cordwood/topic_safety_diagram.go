@@ -1,11 +1,13 @@
 package main
 
 import (
+	"cmp"
 	"fmt"
 	"io"
 	"math"
 	"slices"
 	"strings"
+	"time"
 
 	"cordwood/fsm/metadata"
 	"cordwood/fsm/promise"
@@ -24,6 +26,7 @@ const (
 	inMemory    = "▒"
 	absent      = "·"
 	unknownFill = "?"
+	damagedFill = "X"
 )
 
 // safetyDiagram draws one lane for each replica, and a table of what is lost if nodes die.
@@ -47,8 +50,46 @@ func (v *safetyDiagram) write(w io.Writer) {
 	if at := v.watermark(widths); at >= 0 {
 		fmt.Fprintf(w, "%s▲ HW\n", strings.Repeat(" ", margin+at))
 	}
-	fmt.Fprintf(w, "%s on disk   %s in memory   %s not there\n\n", onDisk, inMemory, absent)
+	fmt.Fprintf(w, "%s on disk   %s in memory   %s not there%s\n\n", onDisk, inMemory, absent, v.damageLegend())
 	v.writeOutcomes(w)
+	v.writeIntegrity(w)
+}
+
+func (v *safetyDiagram) damageLegend() string {
+	if slices.ContainsFunc(v.Ranges, func(r client.RangeSafety) bool { return len(r.Damaged) > 0 }) {
+		return "   " + damagedFill + " damaged"
+	}
+	return ""
+}
+
+// writeIntegrity writes when each replica was last scrubbed, and its damaged ranges.
+func (v *safetyDiagram) writeIntegrity(w io.Writer) {
+	var scrubs, damage []string
+	for _, r := range v.Replicas {
+		scrubs = append(scrubs, fmt.Sprintf("node %d %s", r.ID, lastScrub(r.Integrity)))
+		if r.Integrity == nil {
+			continue
+		}
+		for _, d := range r.Integrity.Damaged {
+			damage = append(damage, fmt.Sprintf("node %d: %s", r.ID, client.DescribeDamage(d)))
+		}
+		if r.Integrity.Truncated {
+			damage = append(damage, fmt.Sprintf("node %d has further damaged ranges: its later records may not be intact", r.ID))
+		}
+	}
+	for _, line := range append(damage, "last scrubbed: "+strings.Join(scrubs, ", ")) {
+		_, _ = fmt.Fprintln(w, line)
+	}
+}
+
+func lastScrub(integrity *client.ReplicaIntegrity) string {
+	switch {
+	case integrity == nil:
+		return "unknown"
+	case integrity.Scrubbed == 0:
+		return "never"
+	}
+	return time.UnixMilli(integrity.Scrubbed).UTC().Format(time.RFC3339)
 }
 
 const storeHead = "store"
@@ -149,6 +190,8 @@ func (v *safetyDiagram) lane(r client.ReplicaSafety, widths []int) string {
 		switch {
 		case r.LogEnd < 0:
 			fill = unknownFill
+		case slices.Contains(records.Damaged, r.ID):
+			fill = damagedFill
 		case slices.Contains(records.OnDisk, r.ID):
 			fill = onDisk
 		case slices.Contains(records.Holders, r.ID):
@@ -230,25 +273,24 @@ func (v *safetyDiagram) writeOutcomes(w io.Writer) {
 	uncommitted := int64(0)
 	why := map[string]bool{}
 	var reasons []string
-	for i, r := range v.Ranges {
+	for _, r := range v.Ranges {
 		if !r.Acknowledged {
 			uncommitted += r.End - r.From
 		}
 		fmt.Fprintf(w, "%d..%d\t%s\t%s", r.From, r.End-1, holders(r), client.IDList(r.OnDisk))
-		records := v.Facts.Ranges()[i]
 		for _, down := range sets {
-			fate := v.Facts.IfDown(records, down)
+			fate := v.FateIfDown(r, down)
 			text := string(fate)
 			if fate == promise.FateOffline {
 				text += " (*)"
-				if reason := fmt.Sprintf("if %s: %s", strings.ToLower(ifDied(down)), v.Facts.WhyOffline(down)); !why[reason] {
+				if reason := fmt.Sprintf("if %s: %s", strings.ToLower(ifDied(down)), v.whyOffline(down)); !why[reason] {
 					why[reason] = true
 					reasons = append(reasons, reason)
 				}
 			}
 			fmt.Fprintf(w, "\t%s", text)
 		}
-		fmt.Fprintf(w, "\t%s\n", v.powerText(records))
+		fmt.Fprintf(w, "\t%s\n", v.powerText(r))
 	}
 	for _, reason := range reasons {
 		fmt.Fprintf(w, "(*) %s\n", reason)
@@ -258,6 +300,10 @@ func (v *safetyDiagram) writeOutcomes(w io.Writer) {
 		what = "not known to be committed"
 	}
 	fmt.Fprintf(w, "%s: %s\n", what, count(int(uncommitted), "record"))
+}
+
+func (v *safetyDiagram) whyOffline(down []int32) string {
+	return cmp.Or(v.Facts.WhyOffline(down), "only a node that is down may have an intact copy")
 }
 
 func ifDied(down []int32) string {
@@ -271,8 +317,8 @@ func ifDied(down []int32) string {
 	return strings.Join(words[:len(words)-1], ", ") + " AND " + words[len(words)-1] + " DIE"
 }
 
-func (v *safetyDiagram) powerText(r promise.Range) string {
-	switch v.Facts.IfPowerLost(r) {
+func (v *safetyDiagram) powerText(r client.RangeSafety) string {
+	switch v.FateIfPowerLost(r) {
 	case promise.FateSafe:
 		return "safe"
 	case promise.FateOffline:

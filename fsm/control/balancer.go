@@ -27,9 +27,10 @@ const (
 // Observations are the inputs of Balancer that the metadata lacks.
 type Observations struct {
 	Usage            Usage
-	MisplacedLeaders int  // see Reconciler.MisplacedLeaders
-	Demoted          bool // see Reconciler.AnyDemoted
-	Votes            bool // the node that is being decommissioned is a raft voter
+	MisplacedLeaders int      // see Reconciler.MisplacedLeaders
+	Demoted          bool     // see Reconciler.AnyDemoted
+	Votes            bool     // the node that is being decommissioned is a raft voter
+	Held             []string // why active moves must not complete; see Repairs.Holds
 }
 
 // Balancer runs the cluster's operation during one controller term, and starts one for continuous balancing. The plan is in the metadata,
@@ -76,6 +77,7 @@ func (b *Balancer) Next(image *metadata.Image, o Observations, now time.Time) me
 		r.first = sample{at: now, done: doneOf(image, op, o.Usage), rate: op.Rate}
 	}
 	r.stalls = nil
+	r.stall(o.Held...)
 	active := slices.DeleteFunc(slices.Clone(op.Active), func(m metadata.PlannedMove) bool { return !image.Moving(&m) })
 	r.watchCopies(image, active, o.Usage, now)
 	step := &metadata.AdvanceOperation{ID: op.ID, Start: r.startable(image, op, active, o.Usage)}

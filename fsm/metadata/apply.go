@@ -127,6 +127,8 @@ func (s *State) dispatch(index uint64, cmd Command) Result {
 	case *PauseTierDeletion:
 		s.pauseTierDeletion(c)
 		return Result{}
+	case *GiveUpRanges:
+		return Result{Items: each(c.Items, func(loss RangeLoss) error { return s.giveUpRanges(c.Broker, loss) })}
 	case *FinishChange:
 		return Result{Items: each(c.Items, s.finishChange)}
 	}

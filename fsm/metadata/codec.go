@@ -75,6 +75,8 @@ var commandKinds = map[Kind]struct {
 	KindReportTierStore:      {1, TieringLevel, func() Command { return new(ReportTierStore) }},
 	KindRemoveTierTombstones: {1, TieringLevel, func() Command { return new(RemoveTierTombstones) }},
 	KindPauseTierDeletion:    {1, TieringLevel, func() Command { return new(PauseTierDeletion) }},
+
+	KindGiveUpRanges: {1, RepairLevel, func() Command { return new(GiveUpRanges) }},
 }
 
 // EncodeCommand writes a command for the raft log.

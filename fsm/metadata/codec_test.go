@@ -114,6 +114,8 @@ func drawCommand(t *rapid.T, kind Kind) Command {
 		return drawn[RemoveTierTombstones](t)
 	case KindPauseTierDeletion:
 		return drawn[PauseTierDeletion](t)
+	case KindGiveUpRanges:
+		return drawn[GiveUpRanges](t)
 	case KindHoldMirror:
 		return drawn[HoldMirror](t)
 	case KindResumeMirror:
@@ -222,6 +224,11 @@ func samples(level int32) []Command {
 		return append(importSamples(), mirrorSamples()...)
 	case ShareGroupsLevel:
 		return nil
+	case RepairLevel:
+		return []Command{&GiveUpRanges{Broker: BrokerEpoch{ID: 2, Epoch: 17}, Items: []RangeLoss{{
+			Partition: record.PartitionID{Topic: record.TopicID{1, 2, 3}, Partition: 4}, LeaderEpoch: 3,
+			Ranges: []LostRange{{From: 5, End: 9, Epoch: 2}}, LogStart: 1, Forced: true,
+		}}}}
 	case MembershipLevel:
 		return []Command{&BanDirectories{Bans: []DirectoryBan{{DirectoryID: "d", Voter: true}, {DirectoryID: "e"}}}}
 	}

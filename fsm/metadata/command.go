@@ -77,6 +77,9 @@ const (
 	KindReportTierStore      Kind = 43
 	KindRemoveTierTombstones Kind = 44
 	KindPauseTierDeletion    Kind = 45
+
+	// Since metadata level 15.
+	KindGiveUpRanges Kind = 46
 )
 
 // RequestID makes a client's request idempotent: a retry gets the cached result. The cache is bounded. The zero value disables it.

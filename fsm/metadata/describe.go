@@ -26,6 +26,7 @@ type PartitionInfo struct {
 	LossEpoch int32       `json:"lossEpoch,omitempty"`
 	Safety    Safety      `json:"safety,omitempty"`
 	Missing   []Missing   `json:"missing,omitempty"` // committed records that the leader lacks
+	Lost      []LostRange `json:"lost,omitempty"`    // damaged ranges that were given up
 	Remote    *RemoteInfo `json:"remote,omitempty"`  // nil unless it is tiered
 }
 
@@ -50,7 +51,7 @@ func (i *Image) PartitionInfo(p *Partition) PartitionInfo {
 	info := PartitionInfo{
 		PartitionEpoch: p.PartitionEpoch, MinISR: p.MinISR, Rule: p.Rule, Durability: p.Durability, Recovery: p.Recovery,
 		BeginPE: p.BeginPE, NewReplicas: p.NewReplicas, Adding: p.Adding, Trusted: TrustedReplicas(p, i.Broker), LastLeader: NoNode,
-		LossEpoch: p.LossEpoch, Safety: i.Safety(p), Missing: p.Missing,
+		LossEpoch: p.LossEpoch, Safety: i.Safety(p), Missing: p.Missing, Lost: p.Lost,
 	}
 	if len(p.NewReplicas)+len(p.Adding) > 0 {
 		info.Present = p.Replicas

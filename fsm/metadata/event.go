@@ -9,7 +9,7 @@ import (
 
 // The kinds of events.
 const (
-	EventDataLoss           = "DataLossPossible"       // an unsafe election: records that were acknowledged may be lost
+	EventDataLoss           = "DataLossPossible"       // acknowledged records may be lost: an unsafe election, or a range was given up
 	EventPartitionOffline   = "PartitionOffline"       // no leader; waiting for an eligible replica
 	EventPartitionUnsafe    = "PartitionOfflineUnsafe" // no leader, and no replica is known to have all committed records
 	EventReplicaDamaged     = "ReplicaDamaged"
@@ -45,13 +45,17 @@ type Event struct {
 	Partition record.PartitionID `json:"partition"`
 	Topic     string             `json:"topic"` // empty unless the event is about a partition
 	Detail    string             `json:"detail"`
-	Unsafe    *UnsafeElection    `json:"unsafe,omitempty"` // of DataLossPossible
-	Remote    *RemoteLog         `json:"-"`                // of DataLossPossible in a tiered partition
+	Unsafe    *UnsafeElection    `json:"unsafe,omitempty"` // of DataLossPossible after an unsafe election
+	Remote    *RemoteLog         `json:"-"`                // with Unsafe, in a tiered partition
+	Range     *LostRange         `json:"range,omitempty"`  // of DataLossPossible after a damaged range was given up
 }
 
 // Lost is UnsafeElection.Lost for a DataLossPossible event. It accounts for the remote log, which no election loses: a leader that ends
-// below it, or has an older epoch there, continues at its end.
+// below it, or has an older epoch there, continues at its end. For a range that was given up, it returns its bounds.
 func (e *Event) Lost() (first, committed int64) {
+	if e.Range != nil {
+		return e.Range.From, e.Range.End
+	}
 	first, committed = e.Unsafe.Lost()
 	if e.Remote == nil {
 		return first, committed

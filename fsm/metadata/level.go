@@ -47,6 +47,9 @@ const TieringLevel int32 = 13
 // ShareGroupsLevel adds share groups.
 const ShareGroupsLevel int32 = 14
 
+// RepairLevel adds giving up damaged ranges. Their repair needs no metadata level.
+const RepairLevel int32 = 15
+
 // NeedsLevel is the lowest finalised metadata level at which a command may be proposed: a node of a lower one could not apply it.
 func NeedsLevel(cmd Command) int32 {
 	need := MinLevel

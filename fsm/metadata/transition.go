@@ -26,6 +26,7 @@ func (p *Partition) clone() *Partition {
 	c.ISR = slices.Clone(p.ISR)
 	c.ELR = slices.Clone(p.ELR)
 	c.Missing = slices.Clone(p.Missing)
+	c.Lost = slices.Clone(p.Lost)
 	c.Excluded = maps.Clone(p.Excluded)
 	return &c
 }

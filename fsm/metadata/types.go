@@ -11,7 +11,7 @@ const NoNode int32 = -1
 // finalised one. No command above the finalised metadata level is proposed.
 const (
 	MinLevel    int32 = 1
-	LatestLevel int32 = ShareGroupsLevel
+	LatestLevel int32 = RepairLevel
 )
 
 // CommitRule decides when a record is committed and which replica may be elected (docs: the table of commit.rule).
@@ -143,6 +143,8 @@ type Partition struct {
 	LossLeader int32 `json:"lossLeader,omitempty"`
 	// Missing lists committed records that the leader lacks, until an operator elects a leader or the replica is removed.
 	Missing []Missing `json:"missing,omitempty"`
+	// Lost lists the damaged ranges that were given up most recently, oldest first. From RepairLevel on.
+	Lost []LostRange `json:"lost,omitempty"`
 	// Excluded are the nodes that automatic growth must not add to this partition of an internal topic, from MembershipLevel on.
 	// The value is the node's directory id, so that a replacement with the same node id is not excluded.
 	Excluded map[int32]string `json:"excluded,omitempty"`

@@ -27,8 +27,8 @@ type FaultOptions struct {
 	Warn func(error)
 }
 
-// Fault wraps a file system to inject errors and delays, and keeps the journal for DropUnsynced. Reads by sendfile bypass it. Safe
-// for concurrent use.
+// Fault wraps a file system to inject errors and delays, and keeps the journal for DropUnsynced. Reads by sendfile bypass
+// all rules but those for bad sectors. Safe for concurrent use.
 type Fault struct {
 	inner   FS
 	opt     FaultOptions
@@ -272,7 +272,18 @@ func (f *faultFile) ReadAt(b []byte, off int64) (int, error) {
 	if _, err := f.fs.inject(OpRead, f.Name()); err != nil {
 		return 0, err
 	}
-	return f.File.ReadAt(b, off)
+	n, err := f.File.ReadAt(b, off)
+	if n == 0 || !f.fs.set.hasBadSectors(f.Name()) {
+		return n, err
+	}
+	readable, checkErr := readableBytes(f.File, off, n)
+	if checkErr != nil {
+		return 0, checkErr
+	}
+	if readable < n {
+		return readable, &fs.PathError{Op: string(OpRead), Path: f.Name(), Err: syscall.EIO}
+	}
+	return n, err
 }
 
 func (f *faultFile) WriteAt(b []byte, off int64) (int, error) {

@@ -55,6 +55,9 @@ type Rule struct {
 	Error string   `json:"error,omitempty"` // EIO, ENOSPC, EDQUOT, EROFS, EACCES, EMFILE; none when empty
 	Short int      `json:"short,omitempty"` // bytes that a failing write leaves behind
 	Delay Duration `json:"delay,omitempty"` // wait before the call
+
+	// BadSectors makes reads fail with EIO where they overlap a sector of MarkBadSectors. Such a rule has no other field but Path.
+	BadSectors bool `json:"badSectors,omitempty"`
 }
 
 // Duration is a time.Duration that is encoded in JSON as text, such as "200ms".
@@ -88,6 +91,8 @@ func (r *Rule) check() error {
 		return fmt.Errorf("path %q: %w", r.Path, globErr)
 	case r.Skip < 0 || r.Times < 0 || r.Short < 0 || r.Delay < 0:
 		return errors.New("negative number")
+	case r.BadSectors && *r != Rule{BadSectors: true, Path: r.Path}:
+		return errors.New("badSectors can be combined only with path")
 	}
 	return nil
 }

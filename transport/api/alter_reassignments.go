@@ -37,6 +37,9 @@ func handleAlterPartitionReassignments(h *Handlers, _ context.Context, r *transp
 	if field, ok := dialect.Field(&req.UnknownTags, dialect.TagTier); ok {
 		return h.changeTier(r, req, field)
 	}
+	if field, ok := dialect.Field(&req.UnknownTags, dialect.TagDamage); ok {
+		return h.changeDamage(r, req, field)
+	}
 	return h.onController(r, timeout(req.TimeoutMillis), func(ctx context.Context) kmsg.Response {
 		ctx, cancel := withTimeoutMillis(ctx, req.TimeoutMillis)
 		defer cancel()
@@ -220,6 +223,9 @@ func handleListPartitionReassignments(h *Handlers, _ context.Context, r *transpo
 	}
 	if field, ok := dialect.Field(&req.UnknownTags, dialect.TagTier); ok {
 		return h.describeTier(r, req, field)
+	}
+	if field, ok := dialect.Field(&req.UnknownTags, dialect.TagDamage); ok {
+		return h.describeScrub(r, req, field)
 	}
 	return h.onController(r, timeout(req.TimeoutMillis), func(ctx context.Context) kmsg.Response {
 		if _, ok := dialect.Field(&req.UnknownTags, dialect.TagOperation); ok {

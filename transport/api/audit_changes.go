@@ -250,6 +250,10 @@ func auditReassignments(a *audit) {
 		auditTier(a, field)
 		return
 	}
+	if field, ok := dialect.Field(&a.req.(*kmsg.AlterPartitionAssignmentsRequest).UnknownTags, dialect.TagDamage); ok {
+		auditDamage(a, field)
+		return
+	}
 	if field, ok := dialect.Field(&a.req.(*kmsg.AlterPartitionAssignmentsRequest).UnknownTags, dialect.TagOperation); ok {
 		auditOperation(a, field)
 		return

@@ -266,9 +266,13 @@ type Deps struct {
 	ImportLogs ImportLogs
 	// TierAdmin may be nil; then requests on tiered storage are rejected.
 	TierAdmin TierAdmin
+	// DamageAdmin may be nil; then requests to scrub or to give up records are rejected.
+	DamageAdmin DamageAdmin
 	// SteadyLatency returns a topic's time-weighted acknowledgement latency on this node, since its start and in a recent window. May be
 	// nil.
 	SteadyLatency func(topic record.TopicID, window time.Duration) dialect.SteadyLatency
+	// SupplyBatches reads batches for another node's repair. If nil, this node's copies are unknown.
+	SupplyBatches func(partition.RepairRequest) partition.RepairResponse
 	// Login verifies credentials. It is nil if no listener uses SASL.
 	Login *login.Checker
 	// History returns the newest changes of a partition's record that this node applied, oldest first; nil: none are kept.

@@ -70,6 +70,7 @@ func (h *Handlers) describeLogDirs(r *transport.Request, req *kmsg.DescribeLogDi
 		facts := h.Node.Facts()
 		facts.Transactions = h.authorizedTransactions(r, facts.Transactions)
 		facts.DeadLetters = h.authorizedDeadLetters(r, facts.DeadLetters)
+		facts.Damage = h.authorizedDamage(r, facts.Damage)
 		resp.UnknownTags.Set(dialect.TagNodeFacts, facts.Encode())
 	}
 	return resp

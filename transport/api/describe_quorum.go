@@ -71,6 +71,7 @@ func (h *Handlers) describeQuorum(r *transport.Request, req *kmsg.DescribeQuorum
 	q := h.Controller.Quorum()
 	latencyQuery, wantLatency := dialect.Field(&req.UnknownTags, dialect.TagAckLatency)
 	_, wantClients := dialect.Field(&req.UnknownTags, dialect.TagUsers)
+	_, wantIntegrity := dialect.Field(&req.UnknownTags, dialect.TagReplicaIntegrity)
 	all := h.authorizeNoAudit(r, toDescribe, onCluster, access.ClusterName)
 	for _, requested := range req.Topics {
 		t := kmsg.NewDescribeQuorumResponseTopic()
@@ -96,6 +97,9 @@ func (h *Handlers) describeQuorum(r *transport.Request, req *kmsg.DescribeQuorum
 		known := img.Topic(requested.Topic)
 		if wantLatency && known != nil {
 			t.UnknownTags.Set(dialect.TagAckLatency, h.ackLatency(known.ID, latencyQuery).Encode())
+		}
+		if wantIntegrity && known != nil && h.DamageAdmin != nil {
+			h.addIntegrity(known.ID, t.Partitions)
 		}
 		if wantClients && all && known != nil {
 			t.UnknownTags.Set(dialect.TagUsers, h.clientsOf(known.ID).Encode())

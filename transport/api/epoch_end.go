@@ -8,6 +8,7 @@ import (
 	"cordwood/fsm/partition"
 	"cordwood/logstore/record"
 	"cordwood/transport"
+	"cordwood/transport/dialect"
 	"cordwood/transport/internal/limit"
 )
 
@@ -17,6 +18,9 @@ import (
 // v3 adds the replica id, which is ignored.
 func handleOffsetForLeaderEpoch(h *Handlers, ctx context.Context, r *transport.Request) transport.Response {
 	req := r.Body.(*kmsg.OffsetForLeaderEpochRequest)
+	if field, ok := dialect.Field(&req.UnknownTags, dialect.TagRepair); ok {
+		return h.serveRepair(r, field)
+	}
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
 	img := h.Metadata.Image()
 	for i := range req.Topics {

@@ -58,6 +58,7 @@ type Handlers struct {
 	// Limits: see the table in transport/doc.go.
 	codecs              *limit.Semaphore
 	logins              *limit.PerKey
+	repairReads         *limit.Semaphore
 	fetchMemory         *semaphore.Weighted
 	adminMemory         *semaphore.Weighted
 	adminMemoryMax      int64
@@ -68,7 +69,8 @@ type Handlers struct {
 // New makes the handlers of a node.
 func New(deps Deps, opts Options) *Handlers {
 	h := &Handlers{Deps: deps, log: opts.Logger, now: opts.Now, wall: opts.Wall, sessions: newFetchSessions(opts.FetchSessions),
-		codecs: limit.NewSemaphore(limit.AllCPUsButOne()), logins: limit.NewPerKey(loginsPerAddress)}
+		codecs: limit.NewSemaphore(limit.AllCPUsButOne()), logins: limit.NewPerKey(loginsPerAddress),
+		repairReads: limit.NewSemaphore(maxRepairReads)}
 	waiting := cmp.Or(opts.WaitingBytes, 64<<20)
 	h.adminMemoryMax, h.recompressMemoryMax = waiting/2, cmp.Or(opts.PackingBytes, 64<<20)
 	h.fetchMemory = semaphore.NewWeighted(waiting)

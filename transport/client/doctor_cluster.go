@@ -56,6 +56,12 @@ var healthFixes = map[string]string{
 	TierStoreUnavailable: "check the store, and that node's network, mount or credentials",
 	TierUploadsStalled:   "cordwood tier status says what blocks each partition",
 	TierDeletionPaused:   "run cordwood tier check, then cordwood tier resume",
+
+	RecordsDamaged:      "keep all replicas and their data, and follow the detail; cordwood topic safety TOPIC counts intact copies",
+	RepairAwaitsUpgrade: "upgrade all nodes, then run cordwood cluster upgrade",
+	DiskCorrupting:      "run cordwood cluster scrub, then replace the disk",
+	RaftFilesDamaged:    "do not restart several nodes; run cordwood cluster scrub, then reset this node as the runbook describes",
+	ScrubOverdue:        "raise storage.scrub_rate or storage.scrub_period, or read in the node's log why the scrub fails",
 }
 
 var (

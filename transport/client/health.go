@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -37,7 +38,7 @@ const (
 	UnderReplicated = "under-replicated"
 	RecordsMissing  = "committed-records-missing" // a replica has committed records that its leader lacks
 
-	// DataLossPossible is a reason for an hour. After an unsafe election, it remains as a warning.
+	// DataLossPossible is a reason for an hour. After an unsafe election, or if a range was given up, it remains as a warning.
 	DataLossPossible = "data-loss-possible"
 
 	TransactionOpen  = "transaction-open"  // a warning: a transaction has held a last stable offset for over a minute
@@ -128,6 +129,7 @@ func (c *Client) healthOf(ctx context.Context, v *View, facts, fenced []NodeFact
 	h.addDeadLetters(facts)
 	h.addMirrors(v.Controller, facts)
 	h.addTier(facts)
+	h.addDamage(facts)
 	h.addNodes(facts)
 	h.addWrites(v, facts, fenced)
 	h.addSkew(v, facts)
@@ -149,9 +151,14 @@ func (h *Health) addLosses(topics []Topic, facts []NodeFacts) {
 		for j := range topics[i].Partitions {
 			p := &topics[i].Partitions[j]
 			if losses, ok := reported[TopicPartition{p.Topic, p.Number}]; ok {
-				recent = append(recent, p.String()+": "+describeLosses(losses))
-			} else if p.Info.LossEpoch > 0 {
+				recent = append(recent, p.String()+": "+describeLosses(losses, p.Info.Lost))
+				continue
+			}
+			if p.Info.LossEpoch > 0 {
 				earlier = append(earlier, fmt.Sprintf("%s: unsafe election in leader epoch %d", p, p.Info.LossEpoch))
+			}
+			if len(p.Info.Lost) > 0 {
+				earlier = append(earlier, p.String()+": "+describeGivenUp(p.Info.Lost))
 			}
 		}
 	}
@@ -159,8 +166,49 @@ func (h *Health) addLosses(topics []Topic, facts []NodeFacts) {
 	h.warn(DataLossPossible, earlier...)
 }
 
-// describeLosses merges the nodes' reports about one partition.
-func describeLosses(losses []dialect.PossibleLoss) string {
+// describeLosses merges the nodes' reports about one partition. lost is the partition's list in the metadata.
+func describeLosses(losses []dialect.PossibleLoss, lost []metadata.LostRange) string {
+	var others []dialect.PossibleLoss
+	var givenUp []metadata.LostRange
+	for _, l := range losses {
+		if l.End == 0 {
+			others = append(others, l)
+			continue
+		}
+		within := slices.DeleteFunc(slices.Clone(lost), func(r metadata.LostRange) bool { return r.From < l.From || r.End > l.End })
+		if len(within) == 0 { // the partition was described before the loss
+			within = []metadata.LostRange{{From: l.From, End: l.End}}
+		}
+		givenUp = append(givenUp, within...)
+	}
+	var parts []string
+	if len(givenUp) > 0 {
+		parts = append(parts, describeGivenUp(givenUp))
+	}
+	if len(others) > 0 {
+		parts = append(parts, describeOpenLosses(others))
+	}
+	return strings.Join(parts, "; ")
+}
+
+// describeGivenUp names the lowest ranges, each once.
+func describeGivenUp(ranges []metadata.LostRange) string {
+	const named = 5
+	byOffset := func(a, b metadata.LostRange) int { return cmp.Compare(a.From, b.From) }
+	ranges = slices.Compact(slices.SortedFunc(slices.Values(ranges), byOffset))
+	var words []string
+	for _, r := range ranges[:min(named, len(ranges))] {
+		words = append(words, r.String())
+	}
+	text := strings.Join(words, ", ")
+	if len(ranges) > named {
+		text += fmt.Sprintf(" and in %d more ranges", len(ranges)-named)
+	}
+	return "the damaged records at offsets " + text + " were given up"
+}
+
+// describeOpenLosses merges the reports of losses whose end is unknown.
+func describeOpenLosses(losses []dialect.PossibleLoss) string {
 	from := losses[0].From
 	var causes []string
 	for _, l := range losses {

@@ -90,7 +90,11 @@ func checkNode(f *NodeFacts, all []NodeFacts) (out []finding) {
 // NodeUnhealthy reports whether a node's reported status is unhealthy.
 func NodeUnhealthy(facts []NodeFacts, id int32) bool {
 	i := slices.IndexFunc(facts, func(f NodeFacts) bool { return f.Node == id })
-	return i >= 0 && len(checkNode(&facts[i], facts)) > 0
+	if i < 0 {
+		return false
+	}
+	hasDamagedRecords := slices.ContainsFunc(checkDamage(&facts[i]), func(f damageFinding) bool { return f.kind == RecordsDamaged })
+	return hasDamagedRecords || len(checkNode(&facts[i], facts)) > 0
 }
 
 // Ahead writes how far a clock is ahead of another one: "3.2s ahead of", "1m0s behind".

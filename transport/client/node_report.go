@@ -52,6 +52,9 @@ func ReportOf(v *View, facts []NodeFacts, id int32) *NodeReport {
 		for _, f := range checkNode(r.Facts, facts) {
 			found(f.kind, f.detail)
 		}
+		for _, f := range checkDamage(r.Facts) {
+			found(f.kind, f.detail)
+		}
 	}
 	if ahead, other, ok := aheadOf(facts, id); ok {
 		middle := ahead.middle()

@@ -42,6 +42,12 @@ var runbooks = map[string]string{
 	TierStoreUnavailable: "tiered-storage.md#store-unavailable",
 	TierUploadsStalled:   "tiered-storage.md#stalled-uploads",
 	TierDeletionPaused:   "tiered-storage.md#after-a-restore-of-the-metadata",
+
+	RecordsDamaged:      "damaged-records.md",
+	RepairAwaitsUpgrade: "damaged-records.md#unrepaired-ranges",
+	DiskCorrupting:      "damaged-records.md#corrupting-disk",
+	RaftFilesDamaged:    "damaged-records.md#raft-files",
+	ScrubOverdue:        "damaged-records.md#overdue-scrub",
 }
 
 // Runbook returns the page that says what to do about a reason, as a path in the repository that may end in #section; empty if there is

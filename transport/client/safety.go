@@ -34,6 +34,8 @@ type ReplicaSafety struct {
 	Flushed int64 `json:"flushed"` // exclusive; -1 unknown
 	Trusted bool  `json:"trusted"` // certified: it has lost no acknowledged records, so it may vote
 	InSync  bool  `json:"inSync"`
+
+	Integrity *dialect.ReplicaIntegrity `json:"integrity"` // nil: unknown, because its node did not respond or is too old
 }
 
 // RangeSafety is a run of records held by the same replicas.
@@ -45,6 +47,8 @@ type RangeSafety struct {
 	InStore      bool         `json:"inStore,omitempty"` // the object store has it; without holders, only the store
 	Acknowledged bool         `json:"acknowledged"`      // committed: acks=all has been or may be acknowledged
 	IfDown       promise.Fate `json:"ifDown"`            // outcome if the given nodes fail permanently; without any, the current state
+
+	Damaged []int32 `json:"damaged,omitempty"` // replicas with a damaged copy; they are not among the holders
 }
 
 // AllPartitions selects the whole topic in place of a partition number.
@@ -79,13 +83,14 @@ func (c *Client) Safety(ctx context.Context, topic string, number int32, down []
 		partitions = []Partition{*p}
 	}
 	out := []Safety{}
-	positions := c.positions(ctx, partitions, cluster.Nodes)
+	positions := c.positions(ctx, partitions, cluster.Nodes, dialect.TagReplicaIntegrity)
 	for i := range partitions {
 		p := &partitions[i]
 		if p.Info.Rule == "" {
 			return nil, fmt.Errorf("the nodes do not report the commit rule of %s: %w", topic, ErrNotCordwood)
 		}
 		s := Judge(factsOf(p, cluster, positions[p.Number]), down)
+		s.addIntegrity(positions[p.Number].integrity, down)
 		s.Topic, s.Partition, s.LeaderEpoch = topic, p.Number, p.LeaderEpoch
 		out = append(out, s)
 	}
@@ -148,6 +153,8 @@ type positions struct {
 	byLeader map[int32]position             // by replica: what the leader knows
 	hw       map[int32]int64                // by node: the high watermark that it knows
 	tiers    map[int32]dialect.ReplicaTiers // by node: of its own replica, if the partition is tiered
+
+	integrity map[int32]dialect.ReplicaIntegrity // by node: of its own replica, if it was requested
 }
 
 // of returns the position of a replica: as its own node knows it, else as the leader does.
@@ -189,6 +196,11 @@ func (c *positions) logStart(leader int32) int64 {
 
 // add merges one node's response.
 func (c *positions) add(node int32, resp *kmsg.DescribeQuorumResponseTopicPartition) {
+	if body, reported := dialect.Field(&resp.UnknownTags, dialect.TagReplicaIntegrity); reported {
+		if integrity, err := dialect.DecodeReplicaIntegrity(body); err == nil {
+			c.integrity[node] = integrity
+		}
+	}
 	for i := range resp.CurrentVoters {
 		s := &resp.CurrentVoters[i]
 		at := position{s.LogEndOffset, -1, -1}
@@ -207,8 +219,9 @@ func (c *positions) add(node int32, resp *kmsg.DescribeQuorumResponseTopicPartit
 	}
 }
 
-// positions queries every live node for its replica positions, for at most a second. Unreachable nodes are omitted.
-func (c *Client) positions(ctx context.Context, partitions []Partition, nodes []Node) map[int32]*positions {
+// positions queries every live node for its replica positions, for at most a second. Unreachable nodes are omitted. flags are the tags of
+// further private fields.
+func (c *Client) positions(ctx context.Context, partitions []Partition, nodes []Node, flags ...uint32) map[int32]*positions {
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 	var mu sync.Mutex
@@ -216,10 +229,16 @@ func (c *Client) positions(ctx context.Context, partitions []Partition, nodes []
 	var requested []*Partition
 	for i := range partitions {
 		requested = append(requested, &partitions[i])
-		out[partitions[i].Number] = &positions{own: map[int32]position{}, byLeader: map[int32]position{}, hw: map[int32]int64{}}
+		out[partitions[i].Number] = &positions{
+			own: map[int32]position{}, byLeader: map[int32]position{}, hw: map[int32]int64{}, integrity: map[int32]dialect.ReplicaIntegrity{},
+		}
 	}
 	_ = c.forEachNode(ctx, up(nodes), func(id int32) { // an error means that no node responds
-		resp, err := c.Broker(int(id)).Request(ctx, describeQuorumRequest(requested))
+		req := describeQuorumRequest(requested)
+		for _, tag := range flags {
+			req.UnknownTags.Set(tag, nil)
+		}
+		resp, err := c.Broker(int(id)).Request(ctx, req)
 		if err != nil {
 			return
 		}

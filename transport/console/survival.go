@@ -192,6 +192,10 @@ func describeSurvival(s *client.Safety, down, survivors []int32, sums map[string
 	if n := sums[fateNoTier]; n > 0 {
 		return levelCritical, thousands(n) + " acknowledged records are in neither tier", "Run cordwood tier check --repair."
 	}
+	if n := withoutIntactCopy(s); n > 0 {
+		return levelCritical, thousands(n) + " acknowledged records are damaged on every reachable replica",
+			"Keep all replicas, and follow cordwood health."
+	}
 	if len(down) == 0 {
 		return describeCurrent(s, survivors, sums)
 	}
@@ -230,6 +234,16 @@ func describeSurvival(s *client.Safety, down, survivors []int32, sums map[string
 	return levelOK, "Nothing is lost without " + nodes, text
 }
 
+// withoutIntactCopy counts the acknowledged records of which only damaged copies are known.
+func withoutIntactCopy(s *client.Safety) (records int64) {
+	for i := range s.Ranges {
+		if r := &s.Ranges[i]; r.Acknowledged && len(r.Damaged) > 0 && len(r.Holders) == 0 && !r.InStore {
+			records += r.End - r.From
+		}
+	}
+	return records
+}
+
 // describeCurrent summarizes the state without assumed failures.
 func describeCurrent(s *client.Safety, survivors []int32, sums map[string]int64) (level, title, text string) {
 	const hint = "Click a node to simulate its failure."
@@ -266,6 +280,8 @@ func describeCurrent(s *client.Safety, survivors []int32, sums map[string]int64)
 		return levelWarning, "Nothing is lost, but " + joinAnd(nodeNames(failed)) + isOrAre(len(failed)) + "down. Keep the others running", hint
 	case len(behind) > 0:
 		return levelWarning, "Nothing is lost, but " + joinAnd(nodeNames(behind)) + isOrAre(len(behind)) + "behind. Keep the others running", hint
+	case slices.ContainsFunc(s.Ranges, func(r client.RangeSafety) bool { return len(r.Damaged) > 0 }):
+		return levelWarning, "Nothing is lost, but a replica has damaged records. Keep the others running", hint
 	case len(s.Replicas) == 1:
 		return levelOK, "The replication factor is 1", hint
 	}

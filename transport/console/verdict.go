@@ -100,7 +100,10 @@ var checks = []struct {
 	{"All nodes reach each other", []string{client.NodeUnreachable, client.WritesRejected}, true},
 	{"Every partition has a leader", []string{client.Offline, client.TopicsHidden}, false},
 	{"No partition is under-replicated", []string{client.UnderReplicated, client.UnderMinISR, reasonSingleISR, client.TopicsHidden}, false},
-	{"No replica is damaged", []string{client.ReplicaDamaged, client.ReplicaQuarantined, client.RecordsMissing, client.TopicsHidden}, true},
+	{"No replica is damaged", []string{
+		client.ReplicaDamaged, client.ReplicaQuarantined, client.RecordsMissing, client.TopicsHidden,
+		client.RecordsDamaged, client.RepairAwaitsUpgrade, client.RaftFilesDamaged, client.ScrubOverdue,
+	}, true},
 	{"Disk space is sufficient", []string{client.DiskFull, client.DiskLow, client.CopyPaused}, true},
 	{"File descriptors are sufficient", []string{client.DescriptorsLow}, true},
 	{"No clock skew", []string{client.ClocksDiffer}, true},
@@ -247,6 +250,8 @@ var balanceSteps = []Step{{"Preview the moves.", "cordwood cluster balance --dry
 
 var mirrorSteps = []Step{{"Show the lag, and what blocks the mirror.", "cordwood mirror status -o wide"}}
 
+var scrubSteps = []Step{{"Before you replace or reset a node, check that the other replicas are intact.", "cordwood cluster scrub"}}
+
 var tierSteps = []Step{{"Show each node's store, and what blocks uploads.", "cordwood tier status"}}
 
 var advices = map[string]advice{
@@ -337,6 +342,19 @@ var advices = map[string]advice{
 	client.TierDeletionPaused: {levelWarning, func(int) string { return "Tiered topics delete nothing" },
 		"The nodes' disks and the object store grow until an operator resumes deletion.",
 		[]Step{{"Compare the store with the metadata.", "cordwood tier check"}, {"Resume.", "cordwood tier resume"}}},
+	client.RecordsDamaged: {levelCritical, countTitle("damaged range", "without a repair"),
+		"These replicas cannot serve those offsets. Consumers that reach them on a leader get an error and wait.",
+		[]Step{{"Count the intact copies, and follow the details.", "cordwood topic safety TOPIC/PARTITION"}}},
+	client.RepairAwaitsUpgrade: {levelWarning, countTitle("damaged range", "waiting for the upgrade"),
+		"These replicas cannot serve those offsets until all nodes are upgraded.",
+		[]Step{{"Upgrade all nodes, then the metadata level.", "cordwood cluster upgrade"}}},
+	client.DiskCorrupting: {levelWarning, countTitle("node", "with recurring corruption"),
+		"Their disks or memory may be failing.", scrubSteps},
+	client.RaftFilesDamaged: {levelRisk, countTitle("node", "with damaged raft files"),
+		"They keep running, but may not start again until they are reset.", scrubSteps},
+	client.ScrubOverdue: {levelWarning, countTitle("node", "with an overdue scrub"),
+		"Damage in records that nobody reads stays undetected for longer than the scrub period.",
+		[]Step{{Text: "Raise storage.scrub_rate, or read in the node's log why the scrub fails."}}},
 }
 
 func (p *snapshot) reason(h *client.Reason, now *Now) Reason {
@@ -437,6 +455,8 @@ func (p *snapshot) hasReason(kind string) bool {
 	return slices.ContainsFunc(p.health.Reasons, func(r client.Reason) bool { return r.Kind == kind })
 }
 
+func awaitsUpgrade(r client.Reason) bool { return r.Kind == client.RepairAwaitsUpgrade }
+
 // atRisk describes the effect of one more failure.
 func (p *snapshot) atRisk() string {
 	switch n := &p.counts; {
@@ -449,6 +469,8 @@ func (p *snapshot) atRisk() string {
 		return fmt.Sprintf("The records of %s, if the disks of the nodes that have them are damaged.", plural(n.offline, "partition"))
 	case p.hasReason(client.DataLossPossible):
 		return "Acknowledged records may already have been lost."
+	case p.hasReason(client.RecordsDamaged), slices.ContainsFunc(p.health.Warnings, awaitsUpgrade):
+		return "The records of the damaged ranges, which may have one intact copy or none."
 	case p.hasReason(client.TierUnreadable):
 		return "Older records that only the object store had may already have been lost."
 	case p.hasReason(client.TopicsHidden):

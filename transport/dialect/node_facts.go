@@ -13,7 +13,7 @@ type NodeFacts struct {
 	Drained  bool             `json:"drained,omitempty"`  // an operator has drained it of leaderships
 	Unsound  []UnsoundReplica `json:"unsound,omitempty"`  // replicas on it that are damaged or quarantined
 
-	Losses []PossibleLoss `json:"losses,omitempty"` // the cluster's unsafe elections and this process's aborts, of the last hour
+	Losses []PossibleLoss `json:"losses,omitempty"` // of the last hour: the cluster's, and this process's aborts
 
 	Transactions []LongTransaction `json:"transactions,omitempty"` // in partitions that it leads
 	WeakOffsets  []string          `json:"weakOffsets,omitempty"`  // metadata.WeakSettings of __consumer_offsets, if transactions are in use
@@ -35,6 +35,8 @@ type NodeFacts struct {
 	Mirrors []metadata.MirrorSummary `json:"mirrors,omitempty"` // only from the controller; without topics, and with one stop at most
 
 	Tier *TierFacts `json:"tier,omitempty"` // absent without tier.url and tiered topics
+
+	Damage *DamageFacts `json:"damage,omitempty"` // absent from earlier releases
 }
 
 // LogSizes summarizes the sizes of a node's replicas, in bytes.
@@ -60,6 +62,8 @@ type PossibleLoss struct {
 	From      int64  `json:"from"`
 
 	Transaction bool `json:"transaction,omitempty"` // the cause is an aborted transaction with an unknown outcome, not an unsafe election
+	// End is set if the cause is that damaged ranges were given up. They all lie in [From, End).
+	End int64 `json:"end,omitempty"`
 }
 
 // UnsoundReplica is a quarantined or damaged replica. Only one of the reasons is set.

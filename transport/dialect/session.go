@@ -99,6 +99,11 @@ type HeartbeatExtra struct {
 	TierStore *string `json:"tierStore,omitempty"`
 	// PauseTierDeletion means that this node's metadata was restored.
 	PauseTierDeletion bool `json:"pauseTierDeletion,omitempty"`
+
+	// Lost lists the damaged ranges that this node gives up as their partitions' leader.
+	Lost []metadata.RangeLoss `json:"lost,omitempty"`
+	// Unrepaired lists all replicas of this node that have a damaged range.
+	Unrepaired []record.PartitionID `json:"unrepaired,omitempty"`
 }
 
 // Set adds e to a heartbeat.

@@ -72,6 +72,11 @@ const (
 
 	TagShareDelivery uint32 = 10170
 	TagShareState           = group.TagShareState // 10175
+
+	TagDamage           uint32 = 10180
+	TagReplicaIntegrity uint32 = 10181
+
+	TagRepair uint32 = 10185
 )
 
 // privateField documents a private tagged field.
@@ -109,7 +114,8 @@ var fields = []privateField{
 		"JSON: earlier incarnations, clean flag, raft address, directory id, metadata levels"},
 	{TagHeartbeat, "BrokerHeartbeat", "request", "",
 		"JSON: reports of replicas, damaged replicas, certifications, finished changes with their evidence, " +
-			"leadership transfers whose target is ready, a full disk, drain status, changes of remote logs, the identity of the tier's store"},
+			"leadership transfers whose target is ready, a full disk, drain status, changes of remote logs, the identity of the tier's store, " +
+			"ranges to give up, replicas with a damaged range"},
 	{TagHeartbeatResponse, "BrokerHeartbeat", "response", "",
 		"JSON: raft index of the controller, partitions whose replicas must report, requested leadership transfers"},
 	{TagEnvelopeResponse, "Envelope", "response", "", "raft index that the response reflects, uint64"},
@@ -142,7 +148,8 @@ var fields = []privateField{
 	{TagNodeFacts, "DescribeLogDirs", "both", "",
 		"request: a flag, or `now` for the time alone; response, JSON: the node's clock and its check, its uptime, its file descriptors, " +
 			"when its disk counts as full, " +
-			"whether it is drained, its damaged and quarantined replicas, recent losses, long transactions, weak offsets configs"},
+			"whether it is drained, its damaged and quarantined replicas, recent losses, long transactions, weak offsets configs, " +
+			"damaged ranges, set-aside files, the age of its scrubs"},
 
 	{TagElectReplica, "ElectLeaders", "request", "",
 		"node that should lead, int32; absent: the preferred replica or, unclean, the most complete one"},
@@ -232,6 +239,17 @@ var fields = []privateField{
 	{TagShareState, "WriteShareGroupState", "request", "partition",
 		"between nodes: fencing token int64, sequence number int64, then the loss epoch and leader epochs as in a read. Kafka's fields " +
 			"hold the whole state, not a change"},
+
+	{TagDamage, "AlterPartitionReassignments, ListPartitionReassignments", "both", "",
+		"request, JSON: scrub this node's replicas, or give up damaged offsets of a partition that it leads; when listing, the id of a scrub; " +
+			"response, JSON: the lost offsets, or the scrub's progress and findings. It is not forwarded. Kafka's lists are empty then"},
+	{TagReplicaIntegrity, "DescribeQuorum", "both", "partition of the response",
+		"request: a flag; response, JSON: the damaged ranges of the node's own replica, and when it was last scrubbed"},
+
+	{TagRepair, "OffsetForLeaderEpoch", "both", "",
+		"between nodes, without topics; request: topic id, partition int32, first and end offset int64 each, their leader epoch int32, " +
+			"maximum bytes int32; response: status int8 (0 unknown, 1 intact, 2 damaged, 3 absent), the end of the offsets without an " +
+			"intact copy int64, how far the log is cleaned, is complete and lacks tombstones int64 each, then the batches"},
 }
 
 const forced = "1: accept the quorum rule with two replicas"

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 	"time"
 
 	"cordwood/cluster/loop"
@@ -63,6 +64,25 @@ func (t *Tier) Read(
 		e, chunk = t.chunks.getLoaded(log, object, q.Offset)
 	}
 	return info, aborted, true, nil
+}
+
+// Batches returns stored batches for the repair of a local log, empty ones included. The first one holds offset.
+func (t *Tier) Batches(ctx context.Context, id record.PartitionID, rec *metadata.RemoteLog, offset int64) ([]byte, error) {
+	chunk, err := t.chunks.await(ctx, logKey{id: id, logID: rec.ID}, offset)
+	if err != nil {
+		return nil, readError(err)
+	}
+	for batches := chunk.Batches; len(batches) > 0; {
+		h, err := record.NextBatch(batches)
+		if err != nil {
+			return nil, readError(err)
+		}
+		if h.BaseOffset <= offset && offset < h.EndOffset() {
+			return slices.Clone(batches), nil
+		}
+		batches = batches[h.Size():]
+	}
+	return nil, readError(fmt.Errorf("the object store lacks offset %d", offset))
 }
 
 // readCached reads from a pinned chunk. The pin passes to the result's spans.

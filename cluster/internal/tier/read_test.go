@@ -28,6 +28,23 @@ func withLatency(d time.Duration) func(context.Context, string, string) error {
 	}
 }
 
+func TestSuppliesBatchesForRepair(t *testing.T) {
+	withFixture(t, func(t *testing.T, f *fixture) {
+		p := f.createTopic("t", 1)
+		p.addObject(100, 1, 2, 3)
+		batches, err := f.tier.Batches(t.Context(), p.id, f.tier.image().RemoteLog(p.id), 1)
+		require.NoError(t, err)
+		var bases []int64
+		for len(batches) > 0 {
+			h, err := record.NextBatch(batches)
+			require.NoError(t, err)
+			bases = append(bases, h.BaseOffset)
+			batches = batches[h.Size():]
+		}
+		require.Equal(t, []int64{1, 2}, bases)
+	})
+}
+
 func TestFailedReadNamesTheObjectAndNothingElse(t *testing.T) {
 	damages := map[string]func(objects map[string][]byte, key, other string){
 		"missing":   func(objects map[string][]byte, key, _ string) { delete(objects, key) },

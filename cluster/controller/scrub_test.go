@@ -1,0 +1,60 @@
+package controller
+
+import (
+	"bytes"
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"cordwood/cluster/controller/internal/raftstore"
+)
+
+// flipInPlace changes a bit of every occurrence of a text in a file that is in use.
+func flipInPlace(t *testing.T, name, text string) {
+	content, err := os.ReadFile(name)
+	require.NoError(t, err)
+	require.True(t, bytes.Contains(content, []byte(text)))
+	f, err := os.OpenFile(name, os.O_WRONLY, 0)
+	require.NoError(t, err)
+	for at := range content {
+		if bytes.HasPrefix(content[at:], []byte(text)) {
+			_, err := f.WriteAt([]byte{content[at] ^ 1}, int64(at))
+			require.NoError(t, err)
+		}
+	}
+	require.NoError(t, f.Close())
+}
+
+func TestScrubReplacesASnapshotAndReportsAnEntry(t *testing.T) {
+	t.Parallel()
+	tc := newTestCluster(t, 1, nil)
+	c := tc.nodes[1].start()
+	b := tc.broker(1)
+	b.run()
+	tc.awaitAlive(b)
+	tc.createTopic("recognizable", 1, 1)
+	scrub := func(wantRebuilt int) string {
+		rebuilt, damage, err := c.ScrubFiles(t.Context())
+		require.NoError(t, err)
+		require.Equal(t, wantRebuilt, rebuilt)
+		return damage
+	}
+	require.NoError(t, c.node.raft.Snapshot().Error())
+	require.Empty(t, scrub(0))
+
+	dir := raftFiles(c.opt.DataDir)
+	snapshots, err := c.node.snapshots.List()
+	require.NoError(t, err)
+	flipInPlace(t, filepath.Join(dir, "snapshots", snapshots[0].ID, "state.bin"), "recognizable")
+	require.Empty(t, scrub(1))
+	require.Empty(t, scrub(0))
+	require.NoDirExists(t, filepath.Join(dir, "snapshots", snapshots[0].ID))
+	replaced, err := c.node.snapshots.List()
+	require.NoError(t, err)
+	require.GreaterOrEqual(t, replaced[0].Index, snapshots[0].Index)
+
+	flipInPlace(t, filepath.Join(dir, raftstore.File), "recognizable")
+	require.Regexp(t, `raft.db: .* entry \d+ fails its checksum`, scrub(0))
+}
