@@ -135,10 +135,12 @@ func TestEveryAlertIsDocumentedAndHasARunbook(t *testing.T) {
 }
 
 // The reasons are read from the source, so that a new one cannot be forgotten.
-func TestEveryHealthReasonHasARunbook(t *testing.T) {
-	found := 0
-	for _, name := range []string{"health.go", "node_health.go", "skew.go", "mirror_health.go"} {
-		file, err := parser.ParseFile(token.NewFileSet(), "../transport/client/"+name, nil, parser.ParseComments)
+func TestEveryHealthReasonHasCompleteAdvice(t *testing.T) {
+	found := []string{client.ClockUnchecked, client.DeadLettersBlocked} // each declared alone
+	names, err := filepath.Glob("../transport/client/*.go")
+	require.NoError(t, err)
+	for _, name := range names {
+		file, err := parser.ParseFile(token.NewFileSet(), name, nil, parser.ParseComments)
 		require.NoError(t, err)
 		for _, decl := range file.Decls {
 			block, ok := decl.(*ast.GenDecl)
@@ -148,10 +150,14 @@ func TestEveryHealthReasonHasARunbook(t *testing.T) {
 			for _, spec := range block.Specs {
 				reason, err := strconv.Unquote(spec.(*ast.ValueSpec).Values[0].(*ast.BasicLit).Value)
 				require.NoError(t, err)
-				requireSection(t, client.Runbook(reason), reason)
-				found++
+				found = append(found, reason)
 			}
 		}
 	}
-	require.GreaterOrEqual(t, found, 20)
+	require.ElementsMatch(t, client.ReasonKinds(), found)
+	for _, reason := range found {
+		requireSection(t, client.Runbook(reason), reason)
+		a, _ := client.AdviceFor(reason)
+		require.NotContains(t, []string{a.Level, a.Title, a.Impact, a.Fix}, "", reason)
+	}
 }

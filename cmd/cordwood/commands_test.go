@@ -5,11 +5,9 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
-	"maps"
 	"os"
 	"path/filepath"
 	"regexp"
-	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -428,7 +426,11 @@ func TestHintsNameOnlyCommandsThatExist(t *testing.T) {
 		}
 		checkCommands(t, root, n.remedy)
 	}
-	texts := append(slices.Collect(maps.Values(nextCommands)), recoverHint)
+	texts := []string{recoverHint}
+	for _, kind := range client.ReasonKinds() {
+		advice, _ := client.AdviceFor(kind)
+		texts = append(texts, advice.Command)
+	}
 	for _, err := range []error{kerr.InvalidRequest, &client.NoTopicError{Topic: "x"}, &client.NoPartitionError{Topic: "x"}} {
 		var ke *kerr.Error
 		errors.As(err, &ke)

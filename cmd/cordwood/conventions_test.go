@@ -11,6 +11,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
+	"cordwood/transport/client"
 	"cordwood/transport/client/clienttest"
 )
 
@@ -103,7 +104,8 @@ func TestConfigsTakeUnits(t *testing.T) {
 
 func TestHealthListsInternalTopicsLast(t *testing.T) {
 	require.Equal(t, []string{"_mine/0 has no leader", "orders/1 has no leader", "__consumer_offsets/0 has no leader"},
-		internalTopicsLast([]string{"__consumer_offsets/0 has no leader", "_mine/0 has no leader", "orders/1 has no leader"}))
+		internalTopicsLast(&client.Reason{Details: []string{"__consumer_offsets/0 has no leader", "_mine/0 has no leader", "orders/1 has no leader"},
+			Partitions: []client.TopicPartition{{Topic: "__consumer_offsets"}, {Topic: "_mine"}, {Topic: "orders", Partition: 1}}}))
 }
 
 func TestProgressIsPlainLinesWithoutATerminal(t *testing.T) {

@@ -28,41 +28,6 @@ type healthView struct {
 	Warnings   []reasonView `json:"warnings,omitempty"` // do not affect Healthy
 }
 
-// nextCommands suggests a diagnostic command for each reason.
-var nextCommands = map[string]string{
-	client.NoController:    "cordwood cluster info",
-	client.NodeDown:        "cordwood node list",
-	client.Offline:         "cordwood topic list --offline",
-	client.UnderMinISR:     "cordwood topic list --under-replicated",
-	client.UnderReplicated: "cordwood topic list --under-replicated",
-
-	client.DataLossPossible:   "cordwood partition history TOPIC/PARTITION",
-	client.DeadLettersBlocked: "cordwood group why GROUP",
-	client.TransactionOpen:    "cordwood txn list",
-	client.TransactionStuck:   "cordwood txn list",
-
-	client.LeaderSkew: "cordwood cluster balance",
-	client.DiskSkew:   "cordwood cluster balance",
-
-	client.MirrorSilent:      "cordwood mirror status",
-	client.MirrorStopped:     "cordwood mirror status",
-	client.MirrorProblems:    "cordwood mirror status",
-	client.MirrorBehind:      "cordwood mirror status",
-	client.MirrorOffsetsHeld: "cordwood mirror status",
-	client.MirrorStranded:    "cordwood mirror status",
-
-	client.TierUnreadable:       "cordwood tier check",
-	client.TierStoreUnavailable: "cordwood tier status",
-	client.TierUploadsStalled:   "cordwood tier status",
-	client.TierDeletionPaused:   "cordwood tier check",
-
-	client.RecordsDamaged:      "cordwood topic safety TOPIC/PARTITION",
-	client.RepairAwaitsUpgrade: "cordwood cluster upgrade",
-	client.DiskCorrupting:      "cordwood cluster scrub",
-	client.RaftFilesDamaged:    "cordwood cluster scrub",
-	client.ScrubOverdue:        "cordwood node info NODE",
-}
-
 func viewHealth(h *client.Health) *healthView {
 	return &healthView{APIVersion: apiVersion, Healthy: h.Healthy, Reasons: viewReasons(h.Reasons), Warnings: viewReasons(h.Warnings)}
 }
@@ -70,25 +35,24 @@ func viewHealth(h *client.Health) *healthView {
 func viewReasons(reasons []client.Reason) []reasonView {
 	out := []reasonView{}
 	for _, r := range reasons {
-		r.Details = internalTopicsLast(r.Details)
-		out = append(out, reasonView{r, nextCommands[r.Kind], client.Runbook(r.Kind)})
+		r.Details = internalTopicsLast(&r)
+		advice, _ := client.AdviceFor(r.Kind)
+		out = append(out, reasonView{r, advice.Command, client.Runbook(r.Kind)})
 	}
 	return out
 }
 
 // internalTopicsLast moves the details about internal partitions to the end. They sort first by name, and would fill the short list.
-func internalTopicsLast(details []string) []string {
-	isInternal := func(detail string) bool {
-		topic, _, _ := strings.Cut(detail, "/")
-		return metadata.InternalTopic(topic)
-	}
-	sorted := slices.DeleteFunc(slices.Clone(details), isInternal)
-	for _, detail := range details {
-		if isInternal(detail) {
-			sorted = append(sorted, detail)
+func internalTopicsLast(r *client.Reason) []string {
+	var first, last []string
+	for i, detail := range r.Details {
+		if len(r.Partitions) > 0 && metadata.InternalTopic(r.Partitions[i].Topic) {
+			last = append(last, detail)
+		} else {
+			first = append(first, detail)
 		}
 	}
-	return sorted
+	return append(first, last...)
 }
 
 func (v *healthView) table(w io.Writer, wide bool) {

@@ -143,7 +143,7 @@ func TestConsoleAdviceWorksAndTotalsAreTrue(t *testing.T) {
 		require.Equal(t, "cordwood", words[0])
 		survivors := e2e.At(t, c.Nodes[0].External)
 		if words[1] == "health" {
-			survivors.CLI(words[1:]...).RequireExit(0, 7) // 7: unhealthy
+			survivors.CLI(words[1:]...).RequireExit(0, 10) // 10: unhealthy
 			return
 		}
 		survivors.CLI(append(words[1:], more...)...).RequireExit(0)

@@ -3,6 +3,8 @@
 package loops
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
@@ -13,6 +15,7 @@ import (
 	"cordwood/integration/internal/e2e"
 	"cordwood/logstore/vfs"
 	"cordwood/transport/client"
+	"cordwood/transport/console"
 )
 
 // reasonsOf asks the cluster for its health and returns the reasons.
@@ -126,4 +129,25 @@ func produceErrors(t *testing.T, nodes ...*harness.Node) (lines []string) {
 		}
 	}
 	return lines
+}
+
+// Only the fenced node knows that it cannot reach the controller, and Metadata does not list it.
+func TestHealthDoctorAndConsoleExplainAFencedNode(t *testing.T) {
+	e2e.Parallel(t)
+	c := e2e.Start(t, 3, harness.Options{Edges: &harness.EdgeOptions{}})
+	controller := c.Nodes[c.Info().Controller-1]
+	fenced := c.Others(controller)[0]
+	for _, to := range c.Others(fenced) {
+		require.NoError(t, c.Edges.Block(harness.Block{From: fenced.ID, To: to.ID, Port: harness.InterBrokerPort, Refuse: true}))
+	}
+	e2e.AwaitFenced(t, controller, fenced, time.Minute)
+	want := fmt.Sprintf("node %d cannot reach the inter-broker listener of node %d", fenced.ID, controller.ID)
+	e2e.Await(t, 30*time.Second, want, func() error {
+		var page console.Cluster
+		consoleClient{}.must(t, controller.HTTP, "GET", "/v1/cluster", nil, &page)
+		at := e2e.At(t, controller.External)
+		reports := []string{at.CLI("health", "-o", "json").Stdout, at.CLI("doctor", "-o", "json").Stdout, fmt.Sprint(page.Health)}
+		wrong := slices.DeleteFunc(reports, func(report string) bool { return strings.Contains(report, want) })
+		return e2e.Check(len(wrong) == 0, len(wrong), wrong)
+	})
 }

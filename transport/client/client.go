@@ -49,6 +49,7 @@ type Client struct {
 	*kgo.Client
 	opt         Options
 	localBroker *localBroker // receives metadata requests; nil: any node
+	localDialer []kgo.Opt    // of NewLocal; every connection needs it to act as the same principal
 	isolation   int8         // of Offsets
 }
 
@@ -60,7 +61,7 @@ func NewLocal(o Options, dial func(ctx context.Context, network, address string)
 	if err != nil {
 		return nil, err
 	}
-	return &Client{Client: k, opt: o, localBroker: &localBroker{Broker: k.SeedBrokers()[0]}}, nil
+	return &Client{Client: k, opt: o, localDialer: []kgo.Opt{kgo.Dialer(dial)}, localBroker: &localBroker{Broker: k.SeedBrokers()[0]}}, nil
 }
 
 // localBroker sends requests to one node, and retries after a lost connection.

@@ -23,8 +23,11 @@ type Conn struct {
 func Open(address string) (*Conn, error) { return Security{}.Open(address) }
 
 // Open returns a connection to a node. The first request dials. The caller closes the connection.
-func (s Security) Open(address string) (*Conn, error) {
-	k, err := kgo.NewClient(append(s.Options(), kgo.SeedBrokers(address), kgo.DialTimeout(connTimeout), kgo.RequestRetries(0))...)
+func (s Security) Open(address string) (*Conn, error) { return s.openConn(address) }
+
+func (s Security) openConn(address string, more ...kgo.Opt) (*Conn, error) {
+	opts := append(s.Options(), kgo.SeedBrokers(address), kgo.DialTimeout(connTimeout), kgo.RequestRetries(0))
+	k, err := kgo.NewClient(append(opts, more...)...)
 	if err != nil {
 		return nil, &OptionError{err}
 	}

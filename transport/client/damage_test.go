@@ -19,7 +19,7 @@ func TestHealthReportsDamage(t *testing.T) {
 		return []dialect.ReplicaRange{{Topic: "orders", Partition: 2, DamagedRange: damagedRange(10, 20, blocker)}}
 	}
 	reason := func(kind string, count int, details ...string) []Reason {
-		return []Reason{{kind, count, details, []int32{1}}}
+		return []Reason{{kind, count, details, []int32{1}, nil}}
 	}
 	for name, c := range map[string]struct {
 		facts             dialect.DamageFacts

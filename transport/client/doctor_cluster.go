@@ -16,54 +16,6 @@ import (
 	"cordwood/transport/dialect"
 )
 
-// healthFixes has the first step for each health reason. The runbook has the rest.
-var healthFixes = map[string]string{
-	NoController:       "start a majority of the voters; cordwood cluster info names them",
-	NodeDown:           "start the node, or read in its log why it cannot join",
-	NodeUnreachable:    "open the inter-broker port between these nodes, in both directions",
-	WritesRejected:     "start the other replicas' nodes, or repair the network to them",
-	DiskSlow:           "check the disk with iostat -x 1, the kernel log and the volume's IOPS limit",
-	FollowerSlow:       "check the follower's disk, CPU and network, or use commit.rule=quorum, which does not wait for it",
-	Offline:            "start the nodes that host these partitions; cordwood topic list --offline lists them",
-	UnderMinISR:        "start the missing replicas' nodes; cordwood topic describe TOPIC shows which replicas lag",
-	UnderReplicated:    "start the missing replicas' nodes, or wait for them to catch up; cordwood topic describe TOPIC shows the lag",
-	RecordsMissing:     "keep that node's data directory, and inspect the partition with cordwood topic safety TOPIC",
-	DataLossPossible:   "find the affected offsets with cordwood partition history TOPIC/PARTITION, and produce those records again",
-	DeadLettersBlocked: "fix the dead-letter topic as the detail says, or unset errors.deadletterqueue.topic.name on the group",
-	TransactionOpen:    "find the producer with cordwood txn list, and let it commit or abort",
-	TransactionStuck:   "find it with cordwood txn list, and end it with cordwood txn abort",
-	OffsetsNotDurable:  "reset that config of __consumer_offsets with cordwood topic alter",
-	DiskFull:           "shorten retention, delete topics or enlarge the disk",
-	DiskLow:            "shorten retention, delete topics or enlarge the disk",
-	CopyPaused:         "free disk space on that node, or cancel the move with cordwood partition move TOPIC/PARTITION --cancel",
-	ReplicaQuarantined: "decide which records to keep, as the runbook describes",
-	ReplicaDamaged:     "keep the other replicas running until the repair completes, and check the disk",
-	DescriptorsLow:     "raise the node's limit (ulimit -n, LimitNOFILE) and restart it",
-	ClocksDiffer:       "synchronize the clocks with NTP",
-	ClockUnchecked:     "check that node's clock, and that it can reach the voters",
-	LeaderSkew:         "run cordwood cluster balance",
-	DiskSkew:           "run cordwood cluster balance",
-	LimitNear:          "lower the usage or raise the limit before it is reached",
-	LimitReached:       "raise the limit, then find the clients that use it up",
-	MirrorSilent:       "start cordwood mirror run NAME, or read in its log why it cannot report",
-	MirrorStopped:      "cordwood mirror status NAME says what to do for each partition",
-	MirrorProblems:     "remove the cause; the copier keeps retrying",
-	MirrorBehind:       "find the slow topics with cordwood mirror status NAME, and check the copier's --rate, CPU and network",
-	MirrorOffsetsHeld:  "resolve that partition's stop or lag, or end its open transaction on the source",
-	MirrorStranded:     "move the source's remaining producers to this cluster, and produce those records here",
-
-	TierUnreadable:       "find what is missing or corrupt with cordwood tier check --deep",
-	TierStoreUnavailable: "check the store, and that node's network, mount or credentials",
-	TierUploadsStalled:   "cordwood tier status says what blocks each partition",
-	TierDeletionPaused:   "run cordwood tier check, then cordwood tier resume",
-
-	RecordsDamaged:      "keep all replicas and their data, and follow the detail; cordwood topic safety TOPIC counts intact copies",
-	RepairAwaitsUpgrade: "upgrade all nodes, then run cordwood cluster upgrade",
-	DiskCorrupting:      "run cordwood cluster scrub, then replace the disk",
-	RaftFilesDamaged:    "do not restart several nodes; run cordwood cluster scrub, then reset this node as the runbook describes",
-	ScrubOverdue:        "raise storage.scrub_rate or storage.scrub_period, or read in the node's log why the scrub fails",
-}
-
 var (
 	nodeIsolated = doctorRule{"node-isolated", SeverityError,
 		"check that the other nodes can reach its raft.advertise, and that cluster.secret_file and cluster.tls agree"}
@@ -94,7 +46,8 @@ func (d *doctor) checkHealth(ctx context.Context) {
 	})
 	d.skipHiddenTopics()
 	d.checkClientClock(facts)
-	h, err := d.viewFrom.client.HealthOf(ctx, d.View, facts)
+	c := d.viewFrom.client
+	h, err := c.HealthWithFenced(ctx, d.View, facts, c.FencedFacts(ctx, d.View.Nodes))
 	if err != nil {
 		d.skip("the health rules: %v", err)
 		return
@@ -102,7 +55,7 @@ func (d *doctor) checkHealth(ctx context.Context) {
 	report := func(severity string, reasons []Reason) {
 		for _, r := range slices.DeleteFunc(reasons, func(r Reason) bool { return r.Kind == TopicsHidden }) {
 			for _, detail := range r.Details {
-				d.found(doctorRule{r.Kind, severity, cmp.Or(healthFixes[r.Kind], "follow the runbook")}, "%s", detail)
+				d.found(doctorRule{r.Kind, severity, advice[r.Kind].Fix}, "%s", detail)
 			}
 		}
 	}

@@ -27,6 +27,19 @@ type Reason struct {
 	Details []string `json:"details"` // a sentence for each partition, node or check
 	// Nodes are the nodes at fault, sorted; both ends if it is a link. It is empty if the evidence points to none.
 	Nodes []int32 `json:"nodes,omitempty"`
+	// Partitions has the partition of each detail, for reasons about leaders, ISRs and lost records. Otherwise it is empty.
+	Partitions []TopicPartition `json:"-"`
+}
+
+func (r *Reason) addPartition(p *Partition, detail string) {
+	r.Count++
+	r.Details = append(r.Details, detail)
+	r.Partitions = append(r.Partitions, TopicPartition{p.Topic, p.Number})
+}
+
+// nonEmpty returns the reasons that have details.
+func nonEmpty(reasons ...Reason) []Reason {
+	return slices.DeleteFunc(reasons, func(r Reason) bool { return r.Count == 0 })
 }
 
 // Reasons why a cluster is unhealthy.
@@ -85,14 +98,14 @@ func (c *Client) Health(ctx context.Context) (*Health, error) {
 		return nil, err
 	}
 	facts := c.NodeFacts(ctx, v.Nodes)
-	h, err := c.healthOf(ctx, v, facts, c.fencedFacts(ctx, v.Nodes))
+	h, err := c.HealthWithFenced(ctx, v, facts, c.FencedFacts(ctx, v.Nodes))
 	if err != nil {
 		return nil, err
 	}
 	var quiet []string
 	var quietNodes []int32
 	for _, n := range up(v.Nodes) {
-		if !slices.ContainsFunc(facts, func(f NodeFacts) bool { return f.Node == n.ID }) {
+		if !hasFacts(facts, n.ID) {
 			quiet = append(quiet, fmt.Sprintf("node %d did not report the state of its disk and replicas", n.ID))
 			quietNodes = append(quietNodes, n.ID)
 		}
@@ -103,13 +116,18 @@ func (c *Client) Health(ctx context.Context) (*Health, error) {
 	return h, nil
 }
 
+func hasFacts(facts []NodeFacts, node int32) bool {
+	return slices.ContainsFunc(facts, func(f NodeFacts) bool { return f.Node == node })
+}
+
 // HealthOf lists the problems in a view. It sends requests only to Apache Kafka, for the configs of under-replicated topics; Cordwood
 // includes them in the view.
 func (c *Client) HealthOf(ctx context.Context, v *View, facts []NodeFacts) (*Health, error) {
-	return c.healthOf(ctx, v, facts, nil)
+	return c.HealthWithFenced(ctx, v, facts, nil)
 }
 
-func (c *Client) healthOf(ctx context.Context, v *View, facts, fenced []NodeFacts) (*Health, error) {
+// HealthWithFenced is HealthOf with the result of FencedFacts, which can explain why a node is fenced.
+func (c *Client) HealthWithFenced(ctx context.Context, v *View, facts, fenced []NodeFacts) (*Health, error) {
 	var needConfigs []Topic // their min.insync.replicas decides how bad it is
 	for i := range v.Topics {
 		if v.Topics[i].underReplicated() && v.Topics[i].Partitions[0].Info.Rule == "" {
@@ -146,24 +164,24 @@ func (h *Health) addLosses(topics []Topic, facts []NodeFacts) {
 			reported[p] = append(reported[p], l)
 		}
 	}
-	var recent, earlier []string
+	recent, earlier := Reason{Kind: DataLossPossible}, Reason{Kind: DataLossPossible}
 	for i := range topics {
 		for j := range topics[i].Partitions {
 			p := &topics[i].Partitions[j]
 			if losses, ok := reported[TopicPartition{p.Topic, p.Number}]; ok {
-				recent = append(recent, p.String()+": "+describeLosses(losses, p.Info.Lost))
+				recent.addPartition(p, p.String()+": "+describeLosses(losses, p.Info.Lost))
 				continue
 			}
 			if p.Info.LossEpoch > 0 {
-				earlier = append(earlier, fmt.Sprintf("%s: unsafe election in leader epoch %d", p, p.Info.LossEpoch))
+				earlier.addPartition(p, fmt.Sprintf("%s: unsafe election in leader epoch %d", p, p.Info.LossEpoch))
 			}
 			if len(p.Info.Lost) > 0 {
-				earlier = append(earlier, p.String()+": "+describeGivenUp(p.Info.Lost))
+				earlier.addPartition(p, p.String()+": "+describeGivenUp(p.Info.Lost))
 			}
 		}
 	}
-	h.add(DataLossPossible, recent...)
-	h.warn(DataLossPossible, earlier...)
+	h.Reasons = append(h.Reasons, nonEmpty(recent)...)
+	h.Warnings = append(h.Warnings, nonEmpty(earlier)...)
 }
 
 // describeLosses merges the nodes' reports about one partition. lost is the partition's list in the metadata.
@@ -259,7 +277,9 @@ func evaluateHealth(cluster *Cluster, topics []Topic) *Health {
 	if cluster.Controller < 0 {
 		h.add(NoController, cluster.NoControllerReason())
 	}
-	var nodes, offline, missing, underMin, under []string
+	offline, missing := Reason{Kind: Offline}, Reason{Kind: RecordsMissing}
+	underMin, under := Reason{Kind: UnderMinISR}, Reason{Kind: UnderReplicated}
+	var nodes []string
 	var down []int32
 	for _, n := range cluster.Nodes {
 		if !n.Up() {
@@ -272,25 +292,22 @@ func evaluateHealth(cluster *Cluster, topics []Topic) *Health {
 		for j := range topics[i].Partitions {
 			p := &topics[i].Partitions[j]
 			for _, m := range p.Info.Missing {
-				missing = append(missing, fmt.Sprintf("%s: node %d has committed records from %d to %d that leader %d lacks; acks=all is refused",
+				missing.addPartition(p, fmt.Sprintf("%s: node %d has committed records from %d to %d that leader %d lacks; acks=all is refused",
 					p, m.Replica, m.From, m.End, p.Leader))
 			}
 			switch {
 			case !p.Led():
-				offline = append(offline, p.String()+" has no leader"+p.deadLeaderNote())
+				offline.addPartition(p, p.String()+" has no leader"+p.deadLeaderNote())
 			case p.underMinISR(minISR) != "":
-				underMin = append(underMin, p.underMinISR(minISR))
+				underMin.addPartition(p, p.underMinISR(minISR))
 			case p.UnderReplicated():
-				under = append(under, fmt.Sprintf("%s: in sync %s of %s", p, IDList(p.InSync()), IDList(p.Present())))
+				under.addPartition(p, fmt.Sprintf("%s: in sync %s of %s", p, IDList(p.InSync()), IDList(p.Present())))
 			}
 		}
 	}
 	h.add(NodeDown, nodes...)
 	h.blame(NodeDown, down...)
-	h.add(Offline, offline...)
-	h.add(RecordsMissing, missing...)
-	h.add(UnderMinISR, underMin...)
-	h.add(UnderReplicated, under...)
+	h.Reasons = append(h.Reasons, nonEmpty(offline, missing, underMin, under)...)
 	h.Healthy = len(h.Reasons) == 0
 	return h
 }

@@ -54,8 +54,11 @@ func TestHealthNamesEveryReason(t *testing.T) {
 			continue
 		}
 		want := Reason{Kind: c.kind, Count: 1, Details: []string{c.detail}}
-		if c.kind == NodeDown {
+		switch c.kind {
+		case NodeDown:
 			want.Nodes = []int32{3}
+		case Offline, RecordsMissing, UnderMinISR, UnderReplicated:
+			want.Partitions = []TopicPartition{{"orders", 0}}
 		}
 		require.Equal(t, &Health{Reasons: []Reason{want}}, h, c.name)
 	}
@@ -69,8 +72,8 @@ func TestHealthReportsLongTransactions(t *testing.T) {
 	}}}})
 	require.Equal(t, Health{
 		Reasons: []Reason{{TransactionStuck, 1,
-			[]string{"an open transaction has held the last stable offset of orders/1 at 0 for 20 min"}, nil}},
-		Warnings: []Reason{{TransactionOpen, 1, []string{"producer 7 has held the last stable offset of orders/0 at 5 for 5 min"}, nil}},
+			[]string{"an open transaction has held the last stable offset of orders/1 at 0 for 20 min"}, nil, nil}},
+		Warnings: []Reason{{TransactionOpen, 1, []string{"producer 7 has held the last stable offset of orders/0 at 5 for 5 min"}, nil, nil}},
 	}, h)
 }
 
@@ -92,7 +95,7 @@ func TestHealthNamesTheCauseOfALoss(t *testing.T) {
 	} {
 		var h Health
 		h.addLosses([]Topic{{Partitions: []Partition{{Topic: "t"}}}}, facts)
-		require.Equal(t, []Reason{{DataLossPossible, 1, []string{"t/0: records from offset " + want}, nil}}, h.Reasons)
+		require.Equal(t, []Reason{{DataLossPossible, 1, []string{"t/0: records from offset " + want}, nil, []TopicPartition{{"t", 0}}}}, h.Reasons)
 	}
 }
 
@@ -101,5 +104,5 @@ func TestHealthWarnsOfAWeakenedOffsetsTopic(t *testing.T) {
 	var h Health
 	h.addTransactions(decodeFacts(t, `{}`, weak, weak))
 	require.Equal(t, Health{Warnings: []Reason{{"offsets-not-durable", 1,
-		[]string{"__consumer_offsets has commit.durability=memory: a committed transaction can lose its offsets"}, nil}}}, h)
+		[]string{"__consumer_offsets has commit.durability=memory: a committed transaction can lose its offsets"}, nil, nil}}}, h)
 }

@@ -56,9 +56,9 @@ func (c *Client) viewSource(ctx context.Context, cluster *Cluster) (source kmsg.
 	return source, its
 }
 
-// fencedFacts returns the status of the fenced nodes that respond. The nodes that they cannot reach may be why they are fenced. Metadata
+// FencedFacts returns the status of the fenced nodes that respond. The nodes that they cannot reach may be why they are fenced. Metadata
 // does not list them, so each needs a connection of its own.
-func (c *Client) fencedFacts(ctx context.Context, nodes []Node) (facts []NodeFacts) {
+func (c *Client) FencedFacts(ctx context.Context, nodes []Node) (facts []NodeFacts) {
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 	var mu sync.Mutex
@@ -66,7 +66,7 @@ func (c *Client) fencedFacts(ctx context.Context, nodes []Node) (facts []NodeFac
 		if n.State != dialect.NodeFenced || n.Kafka == "" {
 			return
 		}
-		conn, err := c.opt.Security.Open(n.Kafka)
+		conn, err := c.opt.Security.openConn(n.Kafka, c.localDialer...)
 		if err != nil {
 			c.gap(err, "the status of node %d is unknown", n.ID)
 			return

@@ -6,7 +6,7 @@ import (
 	"cordwood/transport/dialect"
 )
 
-// Health reasons about limits.
+// Reasons that concern limits.
 const (
 	LimitNear    = "limit-near"    // a warning
 	LimitReached = "limit-reached" // a node rejects or delays writes

@@ -39,6 +39,6 @@ func TestHealthJudgesTheControllersMirrors(t *testing.T) {
 		},
 	}, h)
 	for _, r := range append(h.Reasons, h.Warnings...) {
-		require.Contains(t, healthFixes, r.Kind)
+		require.Contains(t, advice, r.Kind)
 	}
 }

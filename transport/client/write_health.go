@@ -38,8 +38,9 @@ func atFault(links []link) (nodes []int32) {
 	return nodes
 }
 
-// addWrites adds what the nodes report about rejected and delayed writes. fenced comes from Client.fencedFacts.
+// addWrites adds what the nodes report about rejected and delayed writes. fenced comes from Client.FencedFacts.
 func (h *Health) addWrites(v *View, facts, fenced []NodeFacts) {
+	fenced = slices.DeleteFunc(slices.Clone(fenced), func(f NodeFacts) bool { return hasFacts(facts, f.Node) })
 	h.addUnreachable(&v.Cluster, slices.Concat(facts, fenced))
 	var rejected []string
 	var rejecting []int32
@@ -91,7 +92,7 @@ func (h *Health) addUnreachable(cluster *Cluster, facts []NodeFacts) {
 				from = append(from, facts[i].Node)
 			}
 		}
-		reported := slices.ContainsFunc(facts, func(f NodeFacts) bool { return f.Node == n.ID })
+		reported := hasFacts(facts, n.ID)
 		if len(from) == 0 || !reported && !n.Up() {
 			continue
 		}

@@ -62,7 +62,7 @@ func TestHealthNamesTheNodeAtFaultForWrites(t *testing.T) {
 			}
 			v.Nodes = append(v.Nodes, n)
 		}
-		h, err := new(Client).healthOf(t.Context(), v, facts, fenced)
+		h, err := new(Client).HealthWithFenced(t.Context(), v, facts, fenced)
 		require.NoError(t, err)
 		got := map[string][]int32{}
 		for _, r := range append(h.Reasons, h.Warnings...) {

@@ -13,9 +13,9 @@ import (
 const (
 	levelOK       = "ok"
 	levelInfo     = "none"
-	levelWarning  = "wait" // degraded, but no data is at risk
-	levelRisk     = "risk" // one more failure loses acknowledged records
-	levelCritical = "bad"  // clients are affected now
+	levelWarning  = client.LevelWarning
+	levelRisk     = client.LevelRisk
+	levelCritical = client.LevelCritical
 )
 
 // Cluster is the status that every page shows and the event stream sends every second.

@@ -72,7 +72,7 @@ func TestServesItsPagesAndLoadsNothingFromElsewhere(t *testing.T) {
 
 func TestServesThePageOfEachReason(t *testing.T) {
 	s := newTest(t, nil)
-	for kind := range advices {
+	for _, kind := range client.ReasonKinds() {
 		page, _, _ := strings.Cut(client.Runbook(kind), "#")
 		require.NotEmpty(t, page, kind)
 		resp, body := get1(t, s, "/"+page, nil)

@@ -27,6 +27,7 @@ type session struct {
 
 	snapshot   *cached[*snapshot]
 	nodeStatus *cached[[]client.NodeFacts]
+	fenced     *cached[[]client.NodeFacts] // the status of fenced nodes
 	event      *cached[[]byte]
 	groups     *cached[groupList]
 	history    *cached[*Replication]
@@ -69,7 +70,8 @@ func (pool *sessionPool) acquire(caller Caller) (*session, error) {
 			return nil, err
 		}
 		a = &session{caller: caller, client: c, opt: pool.opt, snapshot: newCached[*snapshot](), nodeStatus: newCached[[]client.NodeFacts](),
-			event: newCached[[]byte](), groups: newCached[groupList](), history: newCached[*Replication](), sizes: newCached[*topicSizes]()}
+			event: newCached[[]byte](), groups: newCached[groupList](), history: newCached[*Replication](), sizes: newCached[*topicSizes](),
+			fenced: newCached[[]client.NodeFacts]()}
 		if pool.all[caller] = a; pool.sweep == nil {
 			pool.sweep = time.AfterFunc(sessionIdleTimeout, pool.expireIdle)
 		}
@@ -179,7 +181,10 @@ func (a *session) loadSnapshot(ctx context.Context) (*snapshot, error) {
 		p.nodeStatus, _ = a.nodeStatus.get(ctx, nodeStatusMaxAge, func(ctx context.Context, _ []client.NodeFacts) ([]client.NodeFacts, error) {
 			return a.client.NodeFacts(ctx, cluster.Nodes), nil
 		})
-		p.health, err = a.client.HealthOf(ctx, p.view, p.nodeStatus)
+		fenced, _ := a.fenced.get(ctx, nodeStatusMaxAge, func(ctx context.Context, _ []client.NodeFacts) ([]client.NodeFacts, error) {
+			return a.client.FencedFacts(ctx, cluster.Nodes), nil
+		})
+		p.health, err = a.client.HealthWithFenced(ctx, p.view, p.nodeStatus, fenced)
 		return p, err
 	})
 }

@@ -4,7 +4,6 @@ import (
 	"cmp"
 	"fmt"
 	"slices"
-	"strconv"
 	"strings"
 
 	"cordwood/fsm/metadata"
@@ -55,12 +54,10 @@ func (p *snapshot) verdict(now *Now) Verdict {
 		v.Reasons = append(v.Reasons, p.singleISRReason())
 	}
 	if withoutStatus := p.withoutStatus(); len(withoutStatus) > 0 {
-		v.Reasons = append(v.Reasons, Reason{ID: client.NodeQuiet, Level: levelWarning, Details: []string{},
-			Runbook: client.Runbook(client.NodeQuiet),
-			Title:   "No status from " + joinAnd(nodeNames(withoutStatus)),
-			Text:    []string{"The node is up, but the request for its disk, clock and replica status timed out."},
-			Steps:   []Step{{Text: "Query the node again.", Command: fmt.Sprintf("cordwood node info %d", withoutStatus[0])}},
-		})
+		r := advised(client.NodeQuiet, len(withoutStatus))
+		r.Title = "No status from " + joinAnd(nodeNames(withoutStatus))
+		r.Steps[0].Command = fmt.Sprintf("cordwood node info %d", withoutStatus[0])
+		v.Reasons = append(v.Reasons, r)
 	}
 	for i := range p.health.Warnings {
 		if w := &p.health.Warnings[i]; w.Kind != client.DataLossPossible { // that alert would never clear
@@ -189,16 +186,16 @@ func thousands(n int64) string {
 // reasonSingleISR exists only in the console: cordwood health counts these partitions as under-replicated.
 const reasonSingleISR = "single-copy"
 
-// isSingle reports whether a detail of health is about a partition with one in-sync replica.
-func (p *snapshot) isSingle(detail string) bool {
-	name, _, _ := strings.Cut(detail, ":")
-	at := strings.LastIndex(name, "/")
-	if at < 0 {
-		return false
+// withoutSingleISR returns the details of the partitions that have more than one in-sync replica.
+func (p *snapshot) withoutSingleISR(h *client.Reason) (details []string) {
+	for i, at := range h.Partitions {
+		t := p.topic(at.Topic)
+		single := t != nil && int(at.Partition) < len(t.Partitions) && hasSingleISR(&t.Partitions[at.Partition])
+		if !single {
+			details = append(details, h.Details[i])
+		}
 	}
-	t := p.topic(name[:at])
-	n, err := strconv.Atoi(name[at+1:])
-	return t != nil && err == nil && n < len(t.Partitions) && hasSingleISR(&t.Partitions[n])
+	return details
 }
 
 // hasSingleISR reports whether an online, replicated partition has an ISR of one.
@@ -209,12 +206,14 @@ func hasSingleISR(p *client.Partition) bool {
 func (p *snapshot) singleISRReason() Reason {
 	r := Reason{ID: reasonSingleISR, Level: levelRisk, Details: []string{}, Runbook: client.Runbook(client.UnderReplicated)}
 	var holders []int32
+	var first *client.Partition
 	for i := range p.view.Topics {
 		for j := range p.view.Topics[i].Partitions {
 			x := &p.view.Topics[i].Partitions[j]
 			if !hasSingleISR(x) {
 				continue
 			}
+			first = cmp.Or(first, x)
 			holder := x.InSync()[0]
 			r.Details = append(r.Details, x.String()+": only "+nodeName(holder)+" is in sync")
 			if !slices.Contains(holders, holder) {
@@ -228,162 +227,46 @@ func (p *snapshot) singleISRReason() Reason {
 	r.Text = []string{"If " + on + " fails now, acknowledged records may be lost."}
 	r.Steps = []Step{
 		{Text: "Do not stop " + on + " until the other replicas rejoin the ISR."},
-		{Text: "List the offsets at risk.", Command: "cordwood topic safety " + strings.SplitN(r.Details[0], ":", 2)[0]},
+		{Text: "List the offsets at risk.", Command: "cordwood topic safety " + first.String()},
 	}
 	r.Details = r.Details[:min(n, detailsShown)]
 	return r
 }
 
-// advice is the explanation and remediation of a health reason.
-type advice struct {
-	level string
-	title func(n int) string
-	text  string
-	steps []Step
-}
-
-func countTitle(noun, what string) func(int) string {
-	return func(n int) string { return plural(n, noun) + " " + what }
-}
-
-var balanceSteps = []Step{{"Preview the moves.", "cordwood cluster balance --dry-run"}, {"Start them.", "cordwood cluster balance"}}
-
-var mirrorSteps = []Step{{"Show the lag, and what blocks the mirror.", "cordwood mirror status -o wide"}}
-
-var scrubSteps = []Step{{"Before you replace or reset a node, check that the other replicas are intact.", "cordwood cluster scrub"}}
-
-var tierSteps = []Step{{"Show each node's store, and what blocks uploads.", "cordwood tier status"}}
-
-var advices = map[string]advice{
-	client.NoController: {levelCritical, func(int) string { return "No active controller" },
-		"The metadata quorum has no majority. Current leaders keep serving, but elections, metadata changes and transactions are unavailable.",
-		[]Step{{"Start the nodes that are down.", "cordwood cluster info"}}},
-	client.Offline: {levelCritical, func(n int) string {
-		return plural(n, "partition") + isOrAre(n) + "offline"
-	},
-		"Produce and fetch requests fail until the nodes that host their replicas return.",
-		[]Step{{"Start the nodes that host the replicas.", "cordwood topic list --offline"}}},
-	client.RecordsMissing: {levelCritical, countTitle("partition", "may have lost records"),
-		"A replica has committed records that its leader lacks. Writes with acks=all are rejected until an operator elects a leader.",
-		[]Step{{"Review the details, then elect the replica that has the records.", "cordwood health -o wide"}}},
-	client.DataLossPossible: {levelRisk, countTitle("partition", "may have lost records in the last hour"),
-		"A new leader was not known to have every committed record, or a transaction with an unknown outcome was aborted.",
-		[]Step{{"Find the first affected offsets, and produce those records again if you can.", "cordwood health -o wide"}}},
-	client.TopicsHidden: {levelWarning, func(int) string { return "The health of some topics is unknown" },
-		"You are not authorized to describe every topic, so this page does not cover the whole cluster.",
-		[]Step{{"A super user can grant the permission.", "cordwood acl add --user NAME --operation describe --topic '*'"}}},
-	client.UnderMinISR: {levelCritical, countTitle("partition", "below min.insync.replicas"),
-		"Writes with acks=all are rejected. Consumers can still read.",
-		[]Step{{"Start the nodes that are down, or find out why replicas lag.", "cordwood topic list --under-replicated"}}},
-	client.UnderReplicated: {levelWarning, func(n int) string { return plural(n, "partition") + isOrAre(n) + "under-replicated" },
-		"Reads and writes continue. Lagging replicas catch up automatically once their nodes are healthy.",
-		[]Step{{"List the partitions and their missing replicas.", "cordwood topic list --under-replicated"}}},
-	client.TransactionStuck: {levelCritical, countTitle("partition", "blocked by an overdue transaction"),
-		"Consumers with read_committed cannot read past it. It ends once its coordinator is available and the partition accepts writes.",
-		[]Step{{"Check that every coordinator partition has a leader.", "cordwood topic describe " + metadata.TransactionsTopic},
-			{"Find the transaction.", "cordwood txn list"}}},
-	client.TransactionOpen: {levelWarning, countTitle("partition", "with a transaction open for over a minute"),
-		"Consumers with read_committed wait until it ends. This is normal for a job with a long checkpoint interval.",
-		[]Step{{"Find the transaction.", "cordwood txn list"}}},
-	client.DeadLettersBlocked: {levelWarning, countTitle("partition", "whose dead letters cannot be written"),
-		"No record is lost. Each keeps one of the partition's locks, and the share group stops there once all are taken.",
-		[]Step{{"Fix the dead-letter topic as the details say.", "cordwood group why GROUP"}}},
-	client.OffsetsNotDurable: {levelWarning, func(int) string { return "Transactions can lose their consumer offsets" },
-		"After a power loss or an unclean election, exactly-once applications can process their input twice.",
-		[]Step{{"Revert the configs listed in the details.", "cordwood topic describe " + metadata.OffsetsTopic}}},
-	client.NodeUnreachable: {levelRisk, countTitle("node", "that other nodes cannot reach"),
-		"Followers cannot fetch from them. Other replicas take over their leaderships where that is safe.", nil},
-	client.WritesRejected: {levelCritical, func(int) string { return "Leaders reject all writes" },
-		"Too few followers fetch from them, so they reject even acks=1. Consumers can still read.", nil},
-	client.DiskSlow: {levelWarning, countTitle("node", "with a slow disk"),
-		"Writes are slow in partitions that they lead, and under the ISR rule in those that they follow.", nil},
-	client.FollowerSlow: {levelWarning, func(int) string { return "Commits wait for slow followers" },
-		"Writes with acks=all are delayed, and consumers see records later.", nil},
-	client.DiskFull: {levelCritical, countTitle("node", "out of disk space"),
-		"Partitions that they lead reject writes.", nil},
-	client.DiskLow: {levelWarning, countTitle("node", "low on disk space"),
-		"When the disk is full, partitions that they lead reject writes.", nil},
-	client.CopyPaused: {levelWarning, countTitle("node", "without disk space for new replicas"),
-		"Reassignments to them wait until there is space.", nil},
-	client.ReplicaQuarantined: {levelRisk, countTitle("replica", "quarantined"), "They keep their records but stop fetching.", nil},
-	client.ReplicaDamaged:     {levelRisk, countTitle("replica", "damaged"), "They are repaired automatically from other replicas.", nil},
-	client.DescriptorsLow: {levelWarning, countTitle("node", "low on file descriptors"),
-		"At the limit, new connections are refused.", nil},
-	client.LimitReached: {levelCritical, countTitle("limit", "reached"), "A node rejects or delays writes.", nil},
-	client.LimitNear:    {levelWarning, countTitle("limit", "almost reached"), "At the limit, a node rejects or delays writes.", nil},
-	client.ClocksDiffer: {levelWarning, countTitle("node", "with clock skew"),
-		"Records may get wrong timestamps. A node whose clock is far from the majority's gives up leadership.", nil},
-	client.ClockUnchecked: {levelWarning, countTitle("node", "with an unchecked clock"),
-		"Retention and expiry are postponed there, or follow a clock that no other node has confirmed.", nil},
-	client.LeaderSkew: {levelWarning, func(int) string { return "Leaders are unevenly distributed" },
-		"Some nodes serve more than their share of the clients.", balanceSteps},
-	client.DiskSkew: {levelWarning, func(int) string { return "Data is unevenly distributed" },
-		"Some nodes will run out of disk space before the others.", balanceSteps},
-	client.MirrorSilent: {levelRisk, countTitle("mirror", "without a running copier"),
-		"Nothing is copied. A failover now would lose what the source has received since the last report.",
-		[]Step{{"Start the copier, or check its log.", "cordwood mirror run NAME"}}},
-	client.MirrorStopped: {levelRisk, countTitle("mirror", "with stopped partitions"),
-		"These partitions are not copied until an operator decides, and may hold back all group offsets.", mirrorSteps},
-	client.MirrorProblems: {levelWarning, countTitle("problem", "reported by a mirror's copier"),
-		"The copier keeps retrying. Until it succeeds, the copy is incomplete.", mirrorSteps},
-	client.MirrorBehind: {levelWarning, countTitle("mirror", "over 5 minutes behind"),
-		"A failover now would lose the records that are not copied yet.", mirrorSteps},
-	client.MirrorOffsetsHeld: {levelWarning, countTitle("mirror", "with outdated group offsets"),
-		"After a failover, consumers would repeat what they have read since.", mirrorSteps},
-	client.MirrorStranded: {levelWarning, countTitle("mirror", "whose source received records after promotion"),
-		"These records are not copied. Move their producers to this cluster.", mirrorSteps},
-	client.TierUnreadable: {levelCritical, countTitle("tiered partition", "with unreadable records"),
-		"Consumers that reach these offsets get an error and wait. Newer records are not affected.",
-		[]Step{{"Find what is missing or corrupt.", "cordwood tier check --deep"}}},
-	client.TierStoreUnavailable: {levelWarning, countTitle("node", "without the object store"),
-		"They cannot serve older records of tiered topics, their disks fill, and new replicas wait.", tierSteps},
-	client.TierUploadsStalled: {levelWarning, countTitle("tiered partition", "with stalled uploads"),
-		"Their records stay on the nodes' disks.", tierSteps},
-	client.TierDeletionPaused: {levelWarning, func(int) string { return "Tiered topics delete nothing" },
-		"The nodes' disks and the object store grow until an operator resumes deletion.",
-		[]Step{{"Compare the store with the metadata.", "cordwood tier check"}, {"Resume.", "cordwood tier resume"}}},
-	client.RecordsDamaged: {levelCritical, countTitle("damaged range", "without a repair"),
-		"These replicas cannot serve those offsets. Consumers that reach them on a leader get an error and wait.",
-		[]Step{{"Count the intact copies, and follow the details.", "cordwood topic safety TOPIC/PARTITION"}}},
-	client.RepairAwaitsUpgrade: {levelWarning, countTitle("damaged range", "waiting for the upgrade"),
-		"These replicas cannot serve those offsets until all nodes are upgraded.",
-		[]Step{{"Upgrade all nodes, then the metadata level.", "cordwood cluster upgrade"}}},
-	client.DiskCorrupting: {levelWarning, countTitle("node", "with recurring corruption"),
-		"Their disks or memory may be failing.", scrubSteps},
-	client.RaftFilesDamaged: {levelRisk, countTitle("node", "with damaged raft files"),
-		"They keep running, but may not start again until they are reset.", scrubSteps},
-	client.ScrubOverdue: {levelWarning, countTitle("node", "with an overdue scrub"),
-		"Damage in records that nobody reads stays undetected for longer than the scrub period.",
-		[]Step{{Text: "Raise storage.scrub_rate, or read in the node's log why the scrub fails."}}},
+// advised returns a reason with the advice for its kind, and no details.
+func advised(kind string, count int) Reason {
+	a, known := client.AdviceFor(kind)
+	if !known {
+		a = client.Advice{Level: levelWarning, Title: kind, Fix: "follow the instructions in the details"}
+	}
+	title := a.Title
+	if a.Noun != "" {
+		title = plural(count, a.Noun) + strings.Replace(" "+title, " are ", isOrAre(count), 1)
+	}
+	step := Step{Text: a.Fix + ".", Command: cmp.Or(a.Command, "cordwood health -o wide")}
+	if !strings.HasPrefix(step.Text, "cordwood ") {
+		step.Text = strings.ToUpper(step.Text[:1]) + step.Text[1:]
+	}
+	return Reason{ID: kind, Level: a.Level, Title: title, Text: []string{a.Impact}, Steps: []Step{step}, Details: []string{},
+		Runbook: client.Runbook(kind)}
 }
 
 func (p *snapshot) reason(h *client.Reason, now *Now) Reason {
 	if h.Kind == client.NodeDown {
 		return p.nodeDownReason(now)
 	}
-	a := advices[h.Kind]
-	r := Reason{ID: h.Kind, Level: cmp.Or(a.level, levelWarning), Title: h.Kind, Text: []string{a.text}, Steps: a.steps,
-		Runbook: client.Runbook(h.Kind), Details: h.Details[:min(len(h.Details), detailsShown)]}
-	count := h.Count
-	if h.Kind == client.UnderReplicated { // those with one in-sync replica have a reason of their own
-		more := slices.DeleteFunc(slices.Clone(h.Details), p.isSingle)
-		count, r.Details = len(more), more[:min(len(more), detailsShown)]
+	r, details := advised(h.Kind, h.Count), h.Details
+	if h.Kind == client.UnderReplicated && p.counts.singleISR > 0 { // those have a reason of their own; the overview shows the sum
+		details = p.withoutSingleISR(h)
+		r.Title = plural(len(details), "more partition") + isOrAre(len(details)) + "under-replicated"
 	}
-	if a.title != nil {
-		r.Title = a.title(count)
-	}
-	if h.Kind == client.UnderReplicated && p.counts.singleISR > 0 { // the overview's figure is the sum of both reasons
-		r.Title = plural(count, "more partition") + isOrAre(count) + "under-replicated"
-	}
-	if r.Steps == nil {
-		r.Steps = []Step{{Text: "Follow the instructions in the details.", Command: "cordwood health"}}
-	}
+	r.Details = details[:min(len(details), detailsShown)]
 	return r
 }
 
 // nodeDownReason covers dead, fenced and draining nodes.
 func (p *snapshot) nodeDownReason(now *Now) Reason {
-	r := Reason{ID: client.NodeDown, Level: levelCritical, Details: []string{}, Runbook: client.Runbook(client.NodeDown)}
+	r := advised(client.NodeDown, 0)
 	var dead, fenced, draining []int32
 	for i := range p.view.Nodes {
 		n := &p.view.Nodes[i]
@@ -400,7 +283,6 @@ func (p *snapshot) nodeDownReason(now *Now) Reason {
 	switch {
 	case len(dead) > 0:
 		r.Title = joinAnd(nodeNames(dead)) + isOrAre(len(dead)) + "down"
-		r.Text = []string{"Not responding. Leadership moves to in-sync replicas where there are any."}
 		if p.view.Controller < 0 {
 			r.Text = []string{"Not responding. No new leaders can be elected without a controller."}
 		}

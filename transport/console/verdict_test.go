@@ -54,7 +54,8 @@ func TestVerdictIsQuietWhereAllIsWell(t *testing.T) {
 func TestVerdictNamesTheWorstFirstAndWhatNotToDo(t *testing.T) {
 	p := three(t, []int32{2}, []int32{3}, []int32{1, 3})
 	p.health.Reasons = []client.Reason{
-		{Kind: client.UnderReplicated, Count: 2, Details: []string{"orders/0: in sync 3 of 1,2,3", "orders/1: in sync 1,3 of 1,2,3"}},
+		{Kind: client.UnderReplicated, Count: 2, Details: []string{"orders/0: in sync 3 of 1,2,3", "orders/1: in sync 1,3 of 1,2,3"},
+			Partitions: []client.TopicPartition{{Topic: "orders"}, {Topic: "orders", Partition: 1}}},
 		{Kind: client.NodeDown, Count: 1, Details: []string{"node 2 is dead"}},
 	}
 	v := p.verdict(&Now{Lost: map[int32]time.Duration{2: 41 * time.Second}})
@@ -85,9 +86,8 @@ func TestPromisesNoMoreThanTheSettingsDo(t *testing.T) {
 
 // TestEveryReasonOfHealthHasAdvice: a reason without words of its own would show its name.
 func TestEveryReasonOfHealthHasAdvice(t *testing.T) {
-	for _, kind := range []string{client.NoController, client.Offline, client.UnderMinISR, client.UnderReplicated, client.RecordsMissing,
-		client.DiskFull, client.DiskLow, client.ReplicaQuarantined, client.ReplicaDamaged, client.DescriptorsLow, client.ClocksDiffer} {
-		r := three(t, nil).reason(&client.Reason{Kind: kind, Count: 2, Details: []string{"a", "b"}}, &Now{})
+	for _, kind := range client.ReasonKinds() {
+		r := advised(kind, 2)
 		require.NotEqual(t, kind, r.Title)
 		require.NotEmpty(t, r.Level, kind)
 		require.NotEmpty(t, r.Text[0], kind)
