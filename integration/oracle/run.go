@@ -17,6 +17,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kbin"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/integration/internal/frame"
@@ -188,11 +189,29 @@ func (r *run) number(field, token string) {
 
 // request sends req in version v, records the response as a step with this name and returns the decoded response. It returns nil if
 // the connection was closed or no response came in time.
-func (r *run) request(step string, v int16, req kmsg.Request) kmsg.Response {
+func (r *run) request(step string, v int16, req kmsg.Request) (resp kmsg.Response) {
 	req.SetVersion(v)
 	body := req.AppendTo(nil)
-	frame := r.header(req.Key(), v, req.IsFlexible())
-	return r.exchange(step, req.Key(), v, append(frame, body...), req.ResponseKind())
+	recorded := len(r.steps)
+	poll(r.wait, pollInterval, func() bool {
+		r.steps = r.steps[:recorded]
+		frame := r.header(req.Key(), v, req.IsFlexible())
+		resp = r.exchange(step, req.Key(), v, append(frame, body...), req.ResponseKind())
+		return !listAwaitsLoad(resp)
+	})
+	return resp
+}
+
+// listAwaitsLoad reports whether a list has failed because some partition of its coordinator is loading. groupReady and txnReady cannot
+// prevent that: they wait for the partitions of their keys, and any other may begin to load later.
+func listAwaitsLoad(resp kmsg.Response) bool {
+	switch list := resp.(type) {
+	case *kmsg.ListGroupsResponse:
+		return list.ErrorCode == kerr.CoordinatorLoadInProgress.Code
+	case *kmsg.ListTransactionsResponse:
+		return list.ErrorCode == kerr.CoordinatorLoadInProgress.Code
+	}
+	return false
 }
 
 // requestUnrecorded is like request, without recording a step. It is meant for preparations whose responses are not under test.
