@@ -109,6 +109,7 @@ var rules = []rule{
 		"it ships with the binary, and injects faults between clients and unchanged nodes"},
 	{"integration/internal/fakes3", "logstore/store", shared},
 	{"integration/internal/frame", "", shared},
+	{"integration/internal/ondisk", "logstore/record", shared},
 	{"integration/internal/proc", "", shared},
 	{"integration/internal/wait", "", shared},
 	{"integration/", "*", "tests may use everything"},
