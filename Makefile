@@ -244,8 +244,9 @@ bootstrap: build ## start five nodes in any order, some with wiped disks: they m
 	$(LOOP) -run TestOneCluster
 
 .PHONY: damage
-damage: build ## damage segments, indexes and small files of stopped nodes
-	$(LOOP) -run 'TestDamagedReplica|TestDamagedSmallFiles'
+damage: build ## damage segments, indexes and small files of running and stopped nodes (WITH_JAVA=1 also reads with Kafka's client)
+	$(if $(WITH_JAVA),$(KAFKA) install)
+	$(LOOP) -run 'TestDamagedReplica|TestDamagedSmallFiles|TestCorruption' $(if $(WITH_JAVA),-kafka "$(CURDIR)/$(KAFKA)")
 
 .PHONY: reboot
 reboot: build ## cut the power of all nodes under load; lost records must be reported
@@ -427,6 +428,11 @@ bench-console: build ## measure the console's first paint, its scrolling and its
 bench-balance: build ## measure the planner with 10,000 partitions, and a client's p99 during a balance, on an idle machine
 	go test ./fsm/control -run '^$$' -bench BenchmarkBalancePlan
 	$(LOOP) -run TestLatencyDuringBalance
+
+.PHONY: bench-damage
+bench-damage: ROUNDS = 3
+bench-damage: build ## measure what verified reads, a scrub and a repair cost, on an idle machine with 15 GB free (BENCH="-repair-mib 500")
+	$(LOOP) -run TestCostOfVerification $(BENCH)
 
 .PHONY: bench-mirror
 bench-mirror: build ## copy a topic from Kafka with mirror run and with MirrorMaker 2 (BENCH="-mb 10000 -rounds 1 -replicas 1 -alone"; needs Java and Maven)
