@@ -85,6 +85,15 @@ func (f *FSM) step(l *raft.Log) metadata.Result {
 	return metadata.Result{Index: l.Index, Err: f.stopped}
 }
 
+// Recover applies metadata.State.Recover and publishes the result. Raft must not be running.
+func (f *FSM) Recover() error {
+	if err := f.state.Recover(); err != nil {
+		return err
+	}
+	f.publish(f.state.Publish())
+	return nil
+}
+
 func (f *FSM) stop(cause error) {
 	f.stopped = fmt.Errorf("%w: %w", ErrStopped, cause)
 	if f.opts.Fatal != nil {

@@ -6,6 +6,7 @@ import (
 	"io"
 	"path/filepath"
 	"slices"
+	"time"
 
 	"cordwood/cluster/controller"
 	"cordwood/fsm/metadata"
@@ -17,10 +18,13 @@ import (
 type Recovery struct {
 	NodeID    int32
 	ClusterID string
-	// Lost are partitions without a replica on this node: their records are lost. Behind are those whose replica here was not known to
-	// have every committed record. Whole counts the others.
+	// Lost are the partitions without a replica on this node: their records are lost unless another node has kept its disk. Behind are
+	// all others, since any of them may have committed records without this node.
 	Lost, Behind []string
-	Whole        int
+	// Whole is always 0: a survivor cannot know that a replica is complete.
+	Whole int
+	// LastEntry is when a controller wrote the newest metadata that this node has; zero if unknown.
+	LastEntry time.Time
 
 	dataDir string
 	lock    io.Closer
@@ -42,6 +46,7 @@ func PlanRecovery(dataDir string) (r *Recovery, err error) {
 	if r.plan, err = controller.PlanRecovery(dataDir, owner.NodeID, owner.DirectoryID); err != nil {
 		return nil, errors.Join(err, r.lock.Close())
 	}
+	r.LastEntry = r.plan.LastEntry()
 	r.classifyPartitions(r.plan.Image())
 	return r, nil
 }
@@ -50,13 +55,10 @@ func (r *Recovery) classifyPartitions(image *metadata.Image) {
 	for t := range image.Topics() {
 		for i, p := range t.Partitions {
 			name := fmt.Sprintf("%s/%d", t.Name, i)
-			switch {
-			case !slices.Contains(p.Replicas, r.NodeID):
-				r.Lost = append(r.Lost, name)
-			case p.Rule.ElectBy() == metadata.RuleQuorum && p.LastLeader != r.NodeID, !slices.Contains(p.ISR, r.NodeID):
+			if slices.Contains(p.Replicas, r.NodeID) {
 				r.Behind = append(r.Behind, name)
-			default:
-				r.Whole++
+			} else {
+				r.Lost = append(r.Lost, name)
 			}
 		}
 	}

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"time"
 
 	"github.com/hashicorp/raft"
 
@@ -61,9 +62,10 @@ func readBans(dataDir string) (map[string]banKind, error) {
 
 // Recovery rewrites the raft store of the last surviving voter so that it is the only voter. It works on a copy until Commit.
 type Recovery struct {
-	dataDir string
-	image   *metadata.Image
-	others  []raft.Server
+	dataDir   string
+	image     *metadata.Image
+	others    []raft.Server
+	lastEntry time.Time
 }
 
 // PlanRecovery prepares the recovery of a stopped node, whose data directory the caller has locked.
@@ -116,15 +118,57 @@ func (r *Recovery) rewrite(n *node) error {
 	if len(alone.Servers) == 0 {
 		return fmt.Errorf("server %s is not in raft's configuration: recover the cluster on another node", n.id)
 	}
+	if r.lastEntry, err = n.lastEntryTime(); err != nil {
+		return err
+	}
 	var failed error
 	f := fsm.New(fsm.Options{Publish: func(*metadata.Image, metadata.Delta) {}, Fatal: func(err error) { failed = err }})
 	_, transport := raft.NewInmemTransport("")
-	if err := raft.RecoverCluster(n.config, f, n.store, n.store, n.snapshots, transport, alone); err != nil {
+	if err := raft.RecoverCluster(n.config, recoveringFSM{f}, n.store, n.store, skippingStore{n.snapshots}, transport, alone); err != nil {
 		return fmt.Errorf("raft: %w", err)
 	}
 	r.image = f.Image()
 	return failed
 }
+
+// recoveringFSM recovers the replayed metadata before raft.RecoverCluster takes its one snapshot.
+type recoveringFSM struct{ *fsm.FSM }
+
+func (f recoveringFSM) Snapshot() (raft.FSMSnapshot, error) {
+	if err := f.Recover(); err != nil {
+		return nil, err
+	}
+	return f.FSM.Snapshot()
+}
+
+// skippedIndexes is how far a recovery advances the raft index, to pass the end of the lost log. Broker epochs, mirror epochs and operation
+// ids are raft indexes, and so are the restore marks that surviving nodes hold of the lost disks.
+const skippedIndexes = 1_000_000_000
+
+// skippingStore creates snapshots skippedIndexes ahead.
+type skippingStore struct{ raft.SnapshotStore }
+
+func (s skippingStore) Create(version raft.SnapshotVersion, index, term uint64, servers raft.Configuration, serversIndex uint64,
+	transport raft.Transport,
+) (raft.SnapshotSink, error) {
+	return s.SnapshotStore.Create(version, index+skippedIndexes, term, servers, serversIndex, transport)
+}
+
+// lastEntryTime returns when a leader appended the last entry of the log; zero if the log is empty.
+func (n *node) lastEntryTime() (time.Time, error) {
+	last, err := n.store.LastIndex()
+	if err != nil || last == 0 {
+		return time.Time{}, err
+	}
+	var entry raft.Log
+	if err := n.store.GetLog(last, &entry); err != nil {
+		return time.Time{}, fmt.Errorf("read entry %d: %w", last, err)
+	}
+	return entry.AppendedAt, nil
+}
+
+// LastEntry returns when a controller wrote the newest metadata that the node has, by that controller's clock; zero if unknown.
+func (r *Recovery) LastEntry() time.Time { return r.lastEntry }
 
 // Image returns the metadata of the recovered cluster.
 func (r *Recovery) Image() *metadata.Image { return r.image }

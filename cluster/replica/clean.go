@@ -5,6 +5,7 @@ import (
 	"time"
 
 	"cordwood/cluster/loop"
+	"cordwood/fsm/metadata"
 	"cordwood/logstore"
 )
 
@@ -105,7 +106,7 @@ func partial(log *logstore.Log) bool { return log.EndOffset() < log.Compacted().
 // resolvePartialLog runs after an unsafe election, which may have lost the newer values that a partial log needs, so it empties the
 // log. The elected replica keeps its log: there was no better one, and DataLossPossible has reported the loss. The caller holds
 // writeMu.
-func (p *Partition) resolvePartialLog(chosen bool) error {
+func (p *Partition) resolvePartialLog(rec *metadata.Partition, chosen bool) error {
 	if !partial(p.log) {
 		if chosen || p.log.FlushedOffset() >= p.log.Compacted().Whole {
 			return nil
@@ -120,5 +121,8 @@ func (p *Partition) resolvePartialLog(chosen bool) error {
 		return p.log.Inherit(c)
 	}
 	start, epoch := p.log.Start()
+	if err := p.keepLostHistory(rec, start); err != nil {
+		return err
+	}
 	return p.log.Reset(start, epoch)
 }

@@ -96,6 +96,11 @@ func (p *Partition) Answer(seq int64, a partition.FollowerResponse, batches []by
 		}
 	}()
 
+	if j.Unsafe {
+		if err := p.keepLostHistory(rec, j.To); err != nil {
+			return true, p.logFailed(err)
+		}
+	}
 	switch j.Action {
 	case partition.ActDrop:
 		return true, nil

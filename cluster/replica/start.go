@@ -109,9 +109,12 @@ func (m *Manager) background(do func(ctx context.Context)) {
 }
 
 // handleStray handles a directory that belongs to no replica of this node. It is deleted only if the image holds the topic without this
-// node among its replicas. Any other is renamed as stray.
+// node among its replicas, and they have every committed record. Any other is renamed as stray.
 func (m *Manager) handleStray(f *logstore.Found, image *metadata.Image) error {
 	id := f.ID
+	if mayHoldLostRecords(f, image) {
+		return f.ParkUnassigned()
+	}
 	if image.Partition(id) != nil {
 		m.opt.Logger.Info("deleting a replica that was moved away while this node was down", "partition", id.String())
 		return f.Delete()

@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"strconv"
 	"strings"
+	"time"
 
 	"github.com/spf13/cobra"
 
@@ -43,17 +44,21 @@ func (a *app) recover(ctx context.Context, dir string, accepted int) (err error)
 		return fmt.Errorf("recover %s: %w", dir, err)
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
-	fmt.Fprintf(a.out, "node %d has the metadata of cluster %s and %s with every record that it is known to have committed\n",
-		r.NodeID, dash(r.ClusterID), count(r.Whole, "partition"))
-	printPartitions(a, "lost, because no replica is here", r.Lost)
-	printPartitions(a, "may lack their newest records, because the replica here is not guaranteed to be complete", r.Behind)
+	heard := "an unknown time"
+	if !r.LastEntry.IsZero() {
+		heard = r.LastEntry.UTC().Format(time.RFC3339)
+	}
+	fmt.Fprintf(a.out, "node %d last received metadata from a controller of cluster %s at %s\n", r.NodeID, dash(r.ClusterID), heard)
+	fmt.Fprintln(a.out, "later changes to topics, configs, users and ACLs are lost")
+	printPartitions(a, "lost unless another node has kept its disk, because no replica is here", r.Lost)
+	printPartitions(a, "may lack records that were committed without this node", r.Behind)
 	if err := a.acceptLoss(ctx, len(r.Lost)+len(r.Behind), accepted); err != nil {
 		return err
 	}
 	if err := r.Commit(); err != nil {
 		return fmt.Errorf("recover %s: %w", dir, err)
 	}
-	fmt.Fprintf(a.out, "node %d is now the only voter: start it, then start the others with empty data directories\n", r.NodeID)
+	fmt.Fprintf(a.out, "node %d is now the only voter: start it, then all others, the former voters with empty data directories\n", r.NodeID)
 	return nil
 }
 

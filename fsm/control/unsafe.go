@@ -38,10 +38,16 @@ func (l *planner) planUnsafe(p *metadata.Partition, reports []metadata.ReplicaRe
 // chooseUnsafe returns the report of the replica that should lead though records may be lost, or the reason to wait.
 func (l *planner) chooseUnsafe(p *metadata.Partition, reports []metadata.ReplicaReport) (*metadata.ReplicaReport, string) {
 	named, forced := l.forced[p.ID]
+	// The nodes return one by one after a recovery, and the first may have an empty disk. Only an operator ends this wait.
+	if !forced && p.AwaitsRecoveryElection() {
+		if missing := metadata.MissingReports(p, l.ofLiveReplicas(reports), l.image.Broker); len(missing) > 0 {
+			return nil, "the cluster was recovered: no report from nodes " + metadata.NodeList(missing)
+		}
+	}
 	if !forced {
 		named, forced = metadata.NoNode, l.opt.Unclean(l.image.TopicByID(p.ID.Topic))
 	}
-	alive := slices.DeleteFunc(slices.Clone(reports), func(r metadata.ReplicaReport) bool { return !l.image.Broker(r.Broker.ID).MayLead() })
+	alive := l.ofLiveReplicas(reports)
 	from, policy := reports, "recovery.policy "+string(p.Recovery)
 	switch {
 	case forced:
@@ -76,6 +82,11 @@ func (l *planner) chooseUnsafe(p *metadata.Partition, reports []metadata.Replica
 		return nil, fmt.Sprintf("%s: node %d has the most complete log and is fenced or shutting down", policy, best.Broker.ID)
 	}
 	return &best, ""
+}
+
+// ofLiveReplicas returns the reports of the replicas that may lead.
+func (l *planner) ofLiveReplicas(reports []metadata.ReplicaReport) []metadata.ReplicaReport {
+	return slices.DeleteFunc(slices.Clone(reports), func(r metadata.ReplicaReport) bool { return !l.image.Broker(r.Broker.ID).MayLead() })
 }
 
 // unreportedLive lists the unfenced replicas that have not reported.

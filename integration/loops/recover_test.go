@@ -3,12 +3,15 @@
 package loops
 
 import (
+	"fmt"
+	"slices"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/fsm/metadata"
 	"cordwood/integration/harness"
 	"cordwood/integration/internal/e2e"
 )
@@ -62,4 +65,66 @@ func TestClusterGoesOnWithItsLastDisk(t *testing.T) {
 	require.NoError(t, err)
 	require.NotZero(t, code)
 	require.Contains(t, back.LogTail(3), "the cluster was recovered without this data directory")
+}
+
+// TestRecoveryFromStaleSurvivorReportsLoss recovers from a voter that was down while the others went on. A non-voter keeps its disk.
+func TestRecoveryFromStaleSurvivorReportsLoss(t *testing.T) {
+	e2e.Parallel(t)
+	c := e2e.Start(t, 4, harness.Options{})
+	var voters []int32
+	var nonVoter int32
+	e2e.Await(t, e2e.LongWait, "three voters", func() error {
+		voters = nil
+		for _, n := range c.Info().Nodes {
+			if n.Voter {
+				voters = append(voters, int32(n.ID))
+			} else {
+				nonVoter = int32(n.ID)
+			}
+		}
+		return e2e.Check(len(voters) == 3, voters)
+	})
+	survivor := c.Nodes[voters[0]-1]
+	var topics, wantEvents []string
+	for _, rule := range bothRules {
+		c.CreateTopicOn(rule+"-lost", [][]int32{voters}, "commit.rule="+rule)
+		c.CreateTopicOn(rule+"-kept", [][]int32{{voters[0], voters[1], nonVoter}}, "commit.rule="+rule)
+		topics = append(topics, rule+"-lost", rule+"-kept")
+	}
+	for _, topic := range topics {
+		c.AwaitCertified(topic)
+	}
+	require.NoError(t, survivor.Kill())
+	for _, topic := range topics {
+		c.Send(topic, 0, "unseen")
+		wantEvents = append(wantEvents, topic+"/0")
+	}
+	require.NoError(t, c.Kill())
+	for _, id := range voters[1:] {
+		require.NoError(t, c.Nodes[id-1].Wipe())
+	}
+
+	preview := e2e.At(t).CLI("cluster", "recover", "--data", survivor.DataDir(), "--accept-loss", "4").RequireExit(0)
+	require.Regexp(t, `last received metadata from a controller of cluster \S+ at \d{4}-`, preview.Stdout)
+	mark := c.MarkLogs()
+	e2e.StartNode(t, survivor)
+	for _, n := range c.Others(survivor) {
+		e2e.StartNode(t, n)
+	}
+	for _, topic := range topics {
+		c.AwaitInSync(topic)
+		e2e.SendBatch(t, c.ManualClient(), topic, 0, "newProducer")
+		c.Send(topic, 0, "oldProducer")
+		want := `^\d:newProducer,\d:oldProducer$`
+		if strings.HasSuffix(topic, "-kept") {
+			want = `^\d:unseen,\d:newProducer,\d:oldProducer$`
+		}
+		require.Regexp(t, want, strings.Join(c.CommittedValues(topic), ","), topic)
+	}
+	var events []string
+	for _, e := range e2e.Events(c.LogsSince(mark), metadata.EventDataLoss) {
+		events = append(events, fmt.Sprintf("%s/%d", e.Topic, e.Partition))
+	}
+	slices.Sort(events)
+	require.ElementsMatch(t, wantEvents, slices.Compact(events))
 }

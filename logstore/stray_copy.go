@@ -1,0 +1,63 @@
+package logstore
+
+import (
+	"errors"
+	"fmt"
+	"path"
+
+	"cordwood/logstore/record"
+)
+
+// AppliedLoss returns the loss epoch that the log had applied when it was last open.
+func (f *Found) AppliedLoss() int32 { return f.state.lossEpoch }
+
+// ParkUnassigned is Park for the log of a known partition, which may have records that its assigned replicas lack.
+func (f *Found) ParkUnassigned() error {
+	return f.park("set aside a replica that is not assigned to this node, because its partition may have lost records: " +
+		"delete the directory manually if it is not needed")
+}
+
+// CopyToStray durably copies the segments with the records from an offset on into a new *-stray directory, which only an operator
+// removes. The caller must not append meanwhile.
+func (l *Log) CopyToStray(from int64) error {
+	l.maintenanceMu.Lock()
+	defer l.maintenanceMu.Unlock()
+	if err := l.writable(); err != nil {
+		return err
+	}
+	v := l.view.Load()
+	from = max(from, v.start)
+	if from >= v.end {
+		return nil
+	}
+	target := fmt.Sprintf("%s.%s%s", l.path, record.NewTopicID(), straySuffix)
+	if err := l.copySegmentsTo(target, v, v.find(from)); err != nil {
+		return l.wrapErr("set aside records of", errors.Join(l.dir.handleError(err), l.dir.fs.RemoveAll(target)))
+	}
+	l.dir.logger.Warn("set aside records that the leader lacks: delete the directory manually if they are not needed",
+		"topic", l.tp.topic, "partition", l.tp.partition, "from", from, "logEnd", v.end, "dir", target)
+	return nil
+}
+
+// copySegmentsTo copies the segment files from index first on into a new directory.
+func (l *Log) copySegmentsTo(target string, v *view, first int) error {
+	var needed int64
+	for i := first; i < len(v.segs); i++ {
+		size, _ := v.extent(i)
+		needed += size
+	}
+	if free, _, err := l.dir.fs.Usage(l.path); err == nil && free < needed {
+		return fmt.Errorf("%w: %d bytes are free, %d are needed", record.ErrDirFull, free, needed)
+	}
+	if err := mkdirDurable(l.dir.fs, target); err != nil {
+		return err
+	}
+	for i := first; i < len(v.segs); i++ {
+		file := v.segs[i].file
+		size, _ := v.extent(i)
+		if err := l.copyReadable(file, path.Join(target, path.Base(file)), size); err != nil {
+			return err
+		}
+	}
+	return syncDir(l.dir.fs, target)
+}
