@@ -93,11 +93,12 @@ var rules = []rule{
 		"it reads and writes clusters as a client"},
 	{"cmd/cordwood/internal/scenarios", "integration/harness integration/torture/nemesis transport/client fsm/metadata",
 		"it measures a cluster from outside, like any client"},
-	{"cmd/", "cmd/cordwood/internal/ " +
-		"configs cluster/broker transport/certs transport/client fsm/access fsm/metadata fsm/promise logstore/machine logstore/record " +
-		"logstore/store logstore/vfs " +
-		"integration/dev integration/harness integration/lab integration/torture/",
-		"commands start things and print answers, and use only those parts of integration that ship with the binary"},
+	{"cmd/cordwood/internal/clitest", "", "the tests of every command package use it"},
+	{"cmd/cordwood/internal/faultcmd", commandImports +
+		" logstore/machine integration/dev integration/harness integration/lab integration/torture/",
+		"it uses only those parts of integration that ship with the binary"},
+	{"cmd/", commandImports + " cluster/broker transport/certs fsm/access logstore/record logstore/store",
+		"commands start things and print results; only faultcmd starts test clusters"},
 	{"integration/harness", "logstore/vfs", "it ships with the binary, and knows a node only as a process"},
 	{"integration/torture/", "integration/torture/ integration/harness integration/internal/ " +
 		"transport/certs transport/client logstore/record logstore/vfs configs",
@@ -117,6 +118,8 @@ var rules = []rule{
 
 // These may be imported by every package that does I/O, without being listed in its rule.
 const textfile, logmsg = "configs/textfile", "configs/logmsg"
+
+const commandImports = "cmd/cordwood/internal/ configs transport/client fsm/metadata fsm/promise logstore/vfs"
 
 const pure = "it decides from its arguments alone, so that the simulation can run it"
 

@@ -5,6 +5,9 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/cmd/cordwood/internal/clitest"
 )
 
 // Whoever does what the hints say ends with rights that are enough: each refusal names all that the command takes there.
@@ -14,10 +17,10 @@ func TestEachRefusalNamesThePermissionsThatAreMissing(t *testing.T) {
 	admin := func(args ...string) {
 		t.Helper()
 		r := n.as(t, "admin", args...)
-		require.Equal(t, exitDone, r.code, "%s: %s", args, r.err)
+		require.Equal(t, cli.ExitDone, r.code, "%s: %s", args, r.err)
 	}
 	admin("topic", "create", "orders", "payments", "old")
-	acked := fileWith(t, "acked", nil)
+	acked := clitest.FileWith(t, "acked", nil)
 	admin("produce", "orders", "--count", "3", "--acked", acked)
 	const grants = "a super user grants it with cordwood "
 	for _, command := range []string{
@@ -37,8 +40,9 @@ func TestEachRefusalNamesThePermissionsThatAreMissing(t *testing.T) {
 		var granted []string
 		for range 8 {
 			r := n.as(t, "bob", append(strings.Fields(command), "--timeout", "5s")...)
-			if r.code != exitUnauthorised {
-				require.NotContains(t, []int{exitOther, exitUsage, exitUnreachable, exitNotFound}, r.code, "%s, after %s: %s%s", command, granted,
+			if r.code != cli.ExitUnauthorised {
+				require.NotContains(t, []int{cli.ExitOther, cli.ExitUsage, cli.ExitUnreachable, cli.ExitNotFound}, r.code, "%s, after %s: %s%s",
+					command, granted,
 					r.out, r.err)
 				break
 			}

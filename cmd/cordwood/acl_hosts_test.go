@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/cmd/cordwood/internal/cli"
 	"cordwood/fsm/metadata"
 	"cordwood/transport/client/clienttest"
 	"cordwood/transport/dialect"
@@ -19,16 +20,16 @@ func TestACLAndQuotaHostsAreAddresses(t *testing.T) {
 	do := func(t *testing.T, args string) result {
 		t.Helper()
 		r := n.as(t, "admin", strings.Fields(args)...)
-		require.Equal(t, exitDone, r.code, "%s: %s", args, r.err)
+		require.Equal(t, cli.ExitDone, r.code, "%s: %s", args, r.err)
 		return r
 	}
 	const add = "acl add --operation describe --cluster "
 	t.Run("enforced", func(t *testing.T) {
 		do(t, add+"--user ANONYMOUS --host 127.0.0.0/8")
-		require.Equal(t, exitDone, cordwood(t, n.open, "", "user", "list").code)
+		require.Equal(t, cli.ExitDone, cordwood(t, n.open, "", "user", "list").code)
 		require.Contains(t, do(t, "acl why ANONYMOUS describe cluster --host 127.0.0.9").out, "YES")
 		do(t, add+"--user ANONYMOUS --host 127.0.0.0/24 --deny")
-		require.Equal(t, exitUnauthorised, cordwood(t, n.open, "", "user", "list").code)
+		require.Equal(t, cli.ExitUnauthorised, cordwood(t, n.open, "", "user", "list").code)
 	})
 	t.Run("validated", func(t *testing.T) {
 		for args, want := range map[string]string{

@@ -7,6 +7,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/cmd/cordwood/internal/clitest"
 	"cordwood/transport/client"
 	"cordwood/transport/client/clienttest"
 	"cordwood/transport/dialect"
@@ -16,7 +18,7 @@ func TestAuditShowsAndFilters(t *testing.T) {
 	t.Parallel()
 	f := clienttest.Start(t, "127.0.0.1:0")
 	r := cordwood(t, f.Addr, "", "audit")
-	require.Equal(t, exitNotFound, r.code)
+	require.Equal(t, cli.ExitNotFound, r.code)
 	require.Contains(t, r.err, "nothing was recorded yet")
 	require.Contains(t, r.err, "audit.enabled")
 
@@ -42,7 +44,7 @@ func TestAuditShowsAndFilters(t *testing.T) {
 	r = cordwood(t, f.Addr, "", "audit")
 	require.Zero(t, r.code, r.err)
 	require.Contains(t, r.err, "__audit/0: offset 4 is left out")
-	golden(t, "audit.txt", r.out)
+	clitest.Golden(t, "audit.txt", r.out)
 	for filter, want := range map[string][]int{
 		"--user bob": {1, 2}, "--user User:alice": {0}, "--resource orders": {0, 1, 3}, "--resource topic:orders": {0, 1}, "--refused": {1, 3},
 		"--user bob --refused": {1}, "--since 1h": {0, 1, 2, 3}, "--since beginning": {0, 1, 2, 3}, "--since @-1h": nil,
@@ -53,7 +55,7 @@ func TestAuditShowsAndFilters(t *testing.T) {
 		}
 		r := cordwood(t, f.Addr, "", append(strings.Fields("audit -o json "+filter), "-q")...)
 		if want == nil {
-			require.Equal(t, exitUsage, r.code)
+			require.Equal(t, cli.ExitUsage, r.code)
 			continue
 		}
 		require.Equal(t, strings.Join(lines, "\n")+"\n", r.out, filter)

@@ -8,7 +8,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"cordwood/cmd/cordwood/internal/scenarios"
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/cmd/cordwood/internal/clitest"
 )
 
 func TestBenchScenariosRejectsWrongFlags(t *testing.T) {
@@ -30,7 +31,7 @@ func TestBenchScenariosRejectsWrongFlags(t *testing.T) {
 	} {
 		var out, errOut bytes.Buffer
 		code := run(t.Context(), append([]string{"bench", "commit"}, strings.Fields(args)...), strings.NewReader(""), &out, &errOut)
-		require.Equal(t, exitUsage, code, args)
+		require.Equal(t, cli.ExitUsage, code, args)
 		require.Contains(t, errOut.String(), want, args)
 	}
 }
@@ -39,28 +40,12 @@ func TestBenchScenariosChecksTheReportPathFirst(t *testing.T) {
 	var out, errOut bytes.Buffer
 	missing := filepath.Join(t.TempDir(), "missing")
 	args := []string{"bench", "commit", "--scenarios", "--html", filepath.Join(missing, "report.html")}
-	require.Equal(t, exitNotFound, run(t.Context(), args, strings.NewReader(""), &out, &errOut))
+	require.Equal(t, cli.ExitNotFound, run(t.Context(), args, strings.NewReader(""), &out, &errOut))
 	require.Contains(t, errOut.String(), missing)
 	require.NotContains(t, errOut.String(), "scenario 1")
 }
 
 func TestBenchScenariosShape(t *testing.T) {
 	r := cordwood(t, "127.0.0.1:1", "", "bench", "commit", "--scenarios", "-o", "help")
-	golden(t, "shape-bench-commit-scenarios.json", r.out)
-}
-
-func TestBenchScenariosTable(t *testing.T) {
-	rows := []scenarios.Row{
-		{Rule: "quorum", Replicas: 5, MinISR: 3, P50: new(1.25), P99: new(87.0), Max: new(4010.0), Lost: new(0), StoredBytes: 5 << 20,
-			LongestOutage: scenarios.Outage{Millis: 4000, Resumed: true}},
-		{Rule: "quorum", Replicas: 3, MinISR: 2, Acknowledged: 200, Unreadable: 200, UnknownReason: "the partition has no leader",
-			StoredBytes: 200 << 10, LongestOutage: scenarios.Outage{Millis: 7000}},
-	}
-	v := &scenariosView{Report: scenarios.Report{Rate: 200, SizeBytes: 1024, Seconds: 6, Durability: "memory", Scenarios: []scenarios.Result{
-		{Name: "five-two-lost", Rows: rows, Evidence: []string{"node 1 (leader) refused connections"}},
-		{Name: "slow-follower", Error: "node 3 should be slow, but is only 0s behind the leader"},
-	}}}
-	var out bytes.Buffer
-	require.NoError(t, (&app{out: &out, output: "wide"}).print(v))
-	golden(t, "bench-commit-scenarios.txt", out.String())
+	clitest.Golden(t, "shape-bench-commit-scenarios.json", r.out)
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/cmd/cordwood/internal/cli"
 	"cordwood/configs"
 	"cordwood/transport/certs"
 )
@@ -17,7 +18,7 @@ import (
 func TestDevCertificatesFitThePrintedSettings(t *testing.T) {
 	dir := filepath.Join(t.TempDir(), "certs")
 	r := cordwood(t, "", "", "cert", "dev", dir, "--host", "n1.example.com")
-	if r.code != exitDone {
+	if r.code != cli.ExitDone {
 		t.Fatal(r.code, r.err)
 	}
 	file := filepath.Join(t.TempDir(), "cordwood.yaml")
@@ -48,7 +49,7 @@ func TestDevCertificatesFitThePrintedSettings(t *testing.T) {
 		t.Fatal(err)
 	}
 	again := cordwood(t, "", "", "cert", "dev", dir)
-	if again.code != exitExists || !strings.Contains(again.err, "ca.pem") {
+	if again.code != cli.ExitExists || !strings.Contains(again.err, "ca.pem") {
 		t.Fatalf("an existing CA: exit code %d, %s", again.code, again.err)
 	}
 }
@@ -69,8 +70,8 @@ func TestDevCertificateForANewNode(t *testing.T) {
 		}
 		return all
 	}
-	require.Equal(t, exitNotFound, issue("--node", "n4").code)
-	require.Equal(t, exitDone, issue("--days", "1").code)
+	require.Equal(t, cli.ExitNotFound, issue("--node", "n4").code)
+	require.Equal(t, cli.ExitDone, issue("--days", "1").code)
 	before := contents()
 
 	r := issue("--node", "n4", "--host", "n4.example.com", "--days", "3650", "-o", "name")
@@ -89,13 +90,13 @@ func TestDevCertificateForANewNode(t *testing.T) {
 	after := contents()
 	before["node-n4.pem"], before["node-n4.key"] = after["node-n4.pem"], after["node-n4.key"]
 
-	for name, code := range map[string]int{"n4": exitExists, "": exitUsage, "../ca": exitUsage} {
+	for name, code := range map[string]int{"n4": cli.ExitExists, "": cli.ExitUsage, "../ca": cli.ExitUsage} {
 		require.Equal(t, code, issue("--node", name).code, name)
 	}
 	require.Equal(t, before, contents())
 
 	require.NoError(t, os.WriteFile(filepath.Join(dir, "ca.key"), []byte(before["node.key"]), 0o600))
-	require.Equal(t, exitConfig, issue("--node", "n5").code, "the key of another certificate")
+	require.Equal(t, cli.ExitConfig, issue("--node", "n5").code, "the key of another certificate")
 	require.NoError(t, os.WriteFile(files.CA, []byte(before["node.pem"]), 0o600))
-	require.Equal(t, exitConfig, issue("--node", "n5").code, "not a CA")
+	require.Equal(t, cli.ExitConfig, issue("--node", "n5").code, "not a CA")
 }

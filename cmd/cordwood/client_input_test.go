@@ -9,6 +9,8 @@ import (
 
 	"github.com/stretchr/testify/assert"
 
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/cmd/cordwood/internal/clitest"
 	"cordwood/transport/client/clienttest"
 )
 
@@ -33,7 +35,7 @@ func TestVerifyReadsEverySavedForm(t *testing.T) {
 	f.Topic("t", 1)
 	cordwood(t, f.Addr, "", "produce", "t", "--count", "2", "--tag", "run").succeeded(t)
 	for form, text := range savedForms("0\t0\trun-0\n0\t1\trun-1\n") {
-		r := cordwood(t, f.Addr, "", "verify", "t", fileWith(t, "acked", []byte(text)))
+		r := cordwood(t, f.Addr, "", "verify", "t", clitest.FileWith(t, "acked", []byte(text)))
 		assert.Contains(t, r.out, "acknowledged 2   found 2", "%s: %s", form, r.err)
 	}
 }
@@ -56,11 +58,11 @@ func TestClientVariablesTolerateWhitespace(t *testing.T) {
 	withProfiles(t, "profile: { a: {} }\n")
 	list := func() result { return cordwood(t, "", "", "topic", "list", "-o", "name", "-q") }
 	for _, form := range []string{"%s\r", " %s , %[1]s", "%s,", "PLAINTEXT://%s"} {
-		t.Setenv(brokersVariable, fmt.Sprintf(form, f.Addr))
+		t.Setenv(cli.BrokersVariable, fmt.Sprintf(form, f.Addr))
 		assert.Equal(t, result{out: "orders\n"}, list(), "%q", form)
 	}
-	t.Setenv(profileVariable, "a\r")
-	t.Setenv(userVariable, "\r")
+	t.Setenv(cli.ProfileVariable, "a\r")
+	t.Setenv(cli.UserVariable, "\r")
 	assert.Equal(t, result{out: "orders\n"}, list())
 }
 
@@ -89,7 +91,7 @@ func TestProduceDistinguishesEmptyValuesFromTombstones(t *testing.T) {
 		assert.Equal(t, c.lengths, cordwood(t, f.Addr, "", "consume", topic, "-e", "-f", "%S ").out, "%q", c)
 	}
 	for _, flags := range []string{"--tombstone", "--tombstone -k k --size 1", "--tombstone -k k --count 0", "--null-marker x --count 1"} {
-		assert.Equal(t, exitUsage, cordwood(t, f.Addr, "", strings.Fields("produce t0 "+flags)...).code, flags)
+		assert.Equal(t, cli.ExitUsage, cordwood(t, f.Addr, "", strings.Fields("produce t0 "+flags)...).code, flags)
 	}
 	assert.Contains(t, cordwood(t, f.Addr, savedForms("a\n")["UTF-16"], "produce", "t0").err, "UTF-16")
 }

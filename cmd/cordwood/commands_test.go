@@ -17,6 +17,10 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/cmd/cordwood/internal/admincmd"
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/cmd/cordwood/internal/clitest"
+	"cordwood/cmd/cordwood/internal/recordcmd"
 	"cordwood/transport/client"
 	"cordwood/transport/client/clienttest"
 )
@@ -48,14 +52,14 @@ func TestJSONIsAContract(t *testing.T) {
 		{"health.txt", "health"},
 	} {
 		r := cordwood(t, f.Addr, "", strings.Fields(c.args)...)
-		want := exitDone
+		want := cli.ExitDone
 		if strings.HasPrefix(c.file, "health") {
-			want = exitUnhealthy
+			want = cli.ExitUnhealthy
 		}
 		if r.code != want {
 			t.Errorf("%s: exit code %d: %s", c.args, r.code, r.err)
 		}
-		golden(t, c.file, r.out)
+		clitest.Golden(t, c.file, r.out)
 	}
 }
 
@@ -71,14 +75,14 @@ func TestOutputHelpPrintsTheShapeWithoutACluster(t *testing.T) {
 		"quota list", "quota set", "quota remove", "profile list", "topic describe x", "verify x y"} {
 		r := cordwood(t, "127.0.0.1:1", "", append(strings.Fields(args), "-o", "help")...)
 		var shape map[string]any
-		if err := json.Unmarshal([]byte(r.out), &shape); err != nil || r.code != exitDone {
+		if err := json.Unmarshal([]byte(r.out), &shape); err != nil || r.code != cli.ExitDone {
 			t.Errorf("%s: exit code %d, %v: %s%s", args, r.code, err, r.out, r.err)
 			continue
 		}
 		if _, ok := shape["apiVersion"]; !ok && args != "consume" && args != "audit" && !strings.HasPrefix(args, "log dump") {
 			t.Errorf("%s: no apiVersion in %s", args, r.out)
 		}
-		golden(t, "shape-"+strings.NewReplacer(" x", "", " y", "", " --", "-", " ", "-").Replace(args)+".json", r.out)
+		clitest.Golden(t, "shape-"+strings.NewReplacer(" x", "", " y", "", " --", "-", " ", "-").Replace(args)+".json", r.out)
 	}
 }
 
@@ -93,20 +97,20 @@ func TestProduceConsumeAndVerifyAgreeForEveryAcksAndCodec(t *testing.T) {
 			r := cordwood(t, f.Addr, "", "produce", name, "--count", "500", "--size", "100", "--acks", acks, "--compression", codec, "--tag",
 				"run", "--acked", acked,
 				"-k", "key{n}", "-H", "a=b", "-o", "json")
-			var done produceView
+			var done recordcmd.ProduceView
 			if err := json.Unmarshal([]byte(r.out), &done); err != nil || r.code != 0 || done.Sent != 500 || done.Acknowledged != 500 ||
 				done.Failed != 0 {
 				t.Fatalf("%s: %+v %v", name, r, err)
 			}
 			f.Holds(name, 500) // acks=0 is not waited for by anybody else
-			want := verifyView{APIVersion: "v1", Acknowledged: 500, Found: 500, Verdict: "ok"}
-			code := exitDone
+			want := recordcmd.VerifyView{APIVersion: "v1", Acknowledged: 500, Found: 500, Verdict: "ok"}
+			code := cli.ExitDone
 			if acks == "0" {
-				want.Verdict, code = "unchecked", exitOther
+				want.Verdict, code = "unchecked", cli.ExitOther
 				want.Acknowledged, want.Found = 0, 0 // nothing is acknowledged, so no line is written and no tag known
 			}
 			r = cordwood(t, f.Addr, "", "verify", name, acked, "-o", "json")
-			var got verifyView
+			var got recordcmd.VerifyView
 			if err := json.Unmarshal([]byte(r.out), &got); err != nil || r.code != code || got != want {
 				t.Fatalf("%s: %+v %+v", name, got, r)
 			}
@@ -173,17 +177,18 @@ func TestLinesOfStandardInputBecomeRecords(t *testing.T) {
 func TestStartOffsets(t *testing.T) {
 	t.Parallel()
 	now := time.Date(2026, 11, 29, 12, 0, 0, 0, time.UTC)
-	for in, want := range map[string]startAt{
-		"beginning": {'b', 0}, "end": {'e', 0}, "47": {'a', 47}, "+5": {'b', 5}, "-5": {'e', -5}, "@1000": {'@', 1000},
-		"@2026-11-29T11:00:00Z": {'@', now.Add(-time.Hour).UnixMilli()}, "@-90m": {'@',
-			now.Add(-90 * time.Minute).UnixMilli()}, "@2026-11-29": {'@', now.Add(-12 * time.Hour).UnixMilli()},
+	for in, want := range map[string]cli.StartAt{
+		"beginning": {Kind: 'b', Delta: 0}, "end": {Kind: 'e', Delta: 0}, "47": {Kind: 'a', Delta: 47}, "+5": {Kind: 'b', Delta: 5},
+		"-5": {Kind: 'e', Delta: -5}, "@1000": {Kind: '@', Delta: 1000},
+		"@2026-11-29T11:00:00Z": {Kind: '@', Delta: now.Add(-time.Hour).UnixMilli()}, "@-90m": {Kind: '@',
+			Delta: now.Add(-90 * time.Minute).UnixMilli()}, "@2026-11-29": {Kind: '@', Delta: now.Add(-12 * time.Hour).UnixMilli()},
 	} {
-		if got, err := parseStart("-O", in, now); err != nil || got != want {
+		if got, err := cli.ParseStart("-O", in, now); err != nil || got != want {
 			t.Errorf("%s: %+v %v", in, got, err)
 		}
 	}
 	for _, bad := range []string{"", "x", "@", "@yesterday", "@5m", "5x", "--5", "1.5"} {
-		if got, err := parseStart("-O", bad, now); err == nil {
+		if got, err := cli.ParseStart("-O", bad, now); err == nil {
 			t.Errorf("%q was taken as %+v", bad, got)
 		}
 	}
@@ -202,18 +207,18 @@ func TestStartOffsets(t *testing.T) {
 
 func TestConsumeRejectsInvalidFormats(t *testing.T) {
 	for _, bad := range []string{"%", "%q", `\`, `\q`, `\xzz`} {
-		if _, err := parseFormat(bad); err == nil {
+		if _, err := recordcmd.ParseFormat(bad); err == nil {
 			t.Errorf("%q was taken", bad)
 		}
 	}
-	if r := cordwood(t, "127.0.0.1:1", "", "consume", "t", "-f", "%q"); r.code != exitUsage {
+	if r := cordwood(t, "127.0.0.1:1", "", "consume", "t", "-f", "%q"); r.code != cli.ExitUsage {
 		t.Errorf("%+v", r)
 	}
 }
 
 func TestUnreachableClusterEndsWithinTheTimeout(t *testing.T) {
 	start := time.Now()
-	if r := cordwood(t, "127.0.0.1:1", "", "topic", "list", "--timeout", "300ms"); r.code != exitUnreachable ||
+	if r := cordwood(t, "127.0.0.1:1", "", "topic", "list", "--timeout", "300ms"); r.code != cli.ExitUnreachable ||
 		!strings.Contains(r.err, "connection refused") || !strings.Contains(r.err, "hint:") {
 		t.Errorf("%+v", r)
 	}
@@ -251,52 +256,52 @@ func TestExitCodes(t *testing.T) {
 		err   string
 		setup func()
 	}{
-		{"topic create a", exitDone, "", func() { create(0) }},
-		{"topic create a", exitExists, "[TOPIC_ALREADY_EXISTS]", func() { create(kerr.TopicAlreadyExists.Code) }},
-		{"topic create a b", exitPartial, "1 of 2 topics failed", func() { create(kerr.TopicAlreadyExists.Code) }},
-		{"topic create a -r 5", exitRefused, "[INVALID_REPLICATION_FACTOR]", func() { create(kerr.InvalidReplicationFactor.Code) }},
-		{"topic create a", exitUnauthorised, "[CLUSTER_AUTHORIZATION_FAILED]", func() { create(kerr.ClusterAuthorizationFailed.Code) }},
-		{"topic create", exitUsage, "takes one or more topic names", nil},
-		{"topic create a -c x", exitUsage, "write key=value", nil},
-		{"topic describe nope", exitNotFound, "[UNKNOWN_TOPIC_OR_PARTITION]", nil},
-		{"topic delete a", exitUsage, "needs --yes", nil},
-		{"topic creat a", exitUsage, "did you mean cordwood topic create?", nil},
-		{"topik", exitUsage, "did you mean cordwood topic?", nil},
-		{"topic list --nope", exitUsage, "unknown flag", nil},
-		{"topic list -o xml", exitUsage, "write table, wide, json", nil},
-		{"topic list --timeout 0s", exitUsage, "--timeout", nil},
-		{"topic alter orders", exitUsage, "nothing to change", nil},
-		{"topic add-partitions orders", exitUsage, "--to N", nil},
-		{"produce orders --count 1 --acks some", exitUsage, "--acks some", nil},
-		{"produce orders --count 1 --rate fast", exitUsage, "--rate fast", nil},
-		{"produce orders --count 1 --tag a/b", exitUsage, "--tag", nil},
-		{"produce orders --count 1 -p 9", exitNotFound, "has no partition 9", nil},
-		{"produce nope --count 1", exitNotFound, "there is no topic", nil},
-		{"consume nope", exitNotFound, "there is no topic", nil},
-		{"consume orders -O someday", exitUsage, "-O someday", nil},
-		{"verify orders /nonexistent", exitNotFound, "no such file", nil},
-		{"group describe nope", exitNotFound, "[GROUP_ID_NOT_FOUND]", nil},
-		{"group why nope", exitNotFound, "[GROUP_ID_NOT_FOUND]", nil},
-		{"group why idle", exitOther, "not a Cordwood cluster, or an older version", nil},
-		{"group delete billing", exitUsage, "needs --yes", nil},
-		{"group reset billing --to beginning --yes", exitRefused, "group billing has a member: stop it first", nil},
-		{"group reset idle --to beginning", exitUsage, "(3 records to be read again, 0 to be skipped, not counting 1 partition", nil},
-		{"group reset idle orders/0 --shift-by 100 --dry-run", exitDone, "", nil},
-		{"group reset idle orders/0 --shift-by 9223372036854775807", exitUsage, "(0 records to be read again", nil},
-		{"group reset idle orders/7 --to end --yes", exitNotFound, "has no partition 7", nil},
-		{"group reset idle", exitUsage, "either --to or --shift-by", nil},
-		{"group reset idle --to 3 --shift-by 3", exitUsage, "either --to or --shift-by", nil},
-		{"group reset idle --to someday", exitUsage, "--to someday", nil},
-		{"group reset nope --to end", exitNotFound, "there is no group", nil},
-		{"consume orders -g billing -p 0", exitUsage, "-g and -p exclude each other", nil},
-		{"node remove 3 --yes", exitDone, "", func() { unregister(0) }},
-		{"node remove n3 --yes", exitRefused, "holds orders-0", func() { unregister(kerr.InvalidRequest.Code) }},
-		{"node remove 9 --yes", exitNotFound, "[BROKER_ID_NOT_REGISTERED]", func() { unregister(102) }},
-		{"node remove three --yes", exitUsage, "is not a node id", nil},
-		{"config check /nonexistent", exitConfig, "no such file", nil},
-		{"config print --set node.id=x", exitConfig, "is not a whole number", nil},
-		{"errors NOPE", exitNotFound, "no Kafka error", nil},
-		{"cluster upgrade --dry-run", exitDone, "", nil},
+		{"topic create a", cli.ExitDone, "", func() { create(0) }},
+		{"topic create a", cli.ExitExists, "[TOPIC_ALREADY_EXISTS]", func() { create(kerr.TopicAlreadyExists.Code) }},
+		{"topic create a b", cli.ExitPartial, "1 of 2 topics failed", func() { create(kerr.TopicAlreadyExists.Code) }},
+		{"topic create a -r 5", cli.ExitRefused, "[INVALID_REPLICATION_FACTOR]", func() { create(kerr.InvalidReplicationFactor.Code) }},
+		{"topic create a", cli.ExitUnauthorised, "[CLUSTER_AUTHORIZATION_FAILED]", func() { create(kerr.ClusterAuthorizationFailed.Code) }},
+		{"topic create", cli.ExitUsage, "takes one or more topic names", nil},
+		{"topic create a -c x", cli.ExitUsage, "write key=value", nil},
+		{"topic describe nope", cli.ExitNotFound, "[UNKNOWN_TOPIC_OR_PARTITION]", nil},
+		{"topic delete a", cli.ExitUsage, "needs --yes", nil},
+		{"topic creat a", cli.ExitUsage, "did you mean cordwood topic create?", nil},
+		{"topik", cli.ExitUsage, "did you mean cordwood topic?", nil},
+		{"topic list --nope", cli.ExitUsage, "unknown flag", nil},
+		{"topic list -o xml", cli.ExitUsage, "write table, wide, json", nil},
+		{"topic list --timeout 0s", cli.ExitUsage, "--timeout", nil},
+		{"topic alter orders", cli.ExitUsage, "nothing to change", nil},
+		{"topic add-partitions orders", cli.ExitUsage, "--to N", nil},
+		{"produce orders --count 1 --acks some", cli.ExitUsage, "--acks some", nil},
+		{"produce orders --count 1 --rate fast", cli.ExitUsage, "--rate fast", nil},
+		{"produce orders --count 1 --tag a/b", cli.ExitUsage, "--tag", nil},
+		{"produce orders --count 1 -p 9", cli.ExitNotFound, "has no partition 9", nil},
+		{"produce nope --count 1", cli.ExitNotFound, "there is no topic", nil},
+		{"consume nope", cli.ExitNotFound, "there is no topic", nil},
+		{"consume orders -O someday", cli.ExitUsage, "-O someday", nil},
+		{"verify orders /nonexistent", cli.ExitNotFound, "no such file", nil},
+		{"group describe nope", cli.ExitNotFound, "[GROUP_ID_NOT_FOUND]", nil},
+		{"group why nope", cli.ExitNotFound, "[GROUP_ID_NOT_FOUND]", nil},
+		{"group why idle", cli.ExitOther, "not a Cordwood cluster, or an older version", nil},
+		{"group delete billing", cli.ExitUsage, "needs --yes", nil},
+		{"group reset billing --to beginning --yes", cli.ExitRefused, "group billing has a member: stop it first", nil},
+		{"group reset idle --to beginning", cli.ExitUsage, "(3 records to be read again, 0 to be skipped, not counting 1 partition", nil},
+		{"group reset idle orders/0 --shift-by 100 --dry-run", cli.ExitDone, "", nil},
+		{"group reset idle orders/0 --shift-by 9223372036854775807", cli.ExitUsage, "(0 records to be read again", nil},
+		{"group reset idle orders/7 --to end --yes", cli.ExitNotFound, "has no partition 7", nil},
+		{"group reset idle", cli.ExitUsage, "either --to or --shift-by", nil},
+		{"group reset idle --to 3 --shift-by 3", cli.ExitUsage, "either --to or --shift-by", nil},
+		{"group reset idle --to someday", cli.ExitUsage, "--to someday", nil},
+		{"group reset nope --to end", cli.ExitNotFound, "there is no group", nil},
+		{"consume orders -g billing -p 0", cli.ExitUsage, "-g and -p exclude each other", nil},
+		{"node remove 3 --yes", cli.ExitDone, "", func() { unregister(0) }},
+		{"node remove n3 --yes", cli.ExitRefused, "holds orders-0", func() { unregister(kerr.InvalidRequest.Code) }},
+		{"node remove 9 --yes", cli.ExitNotFound, "[BROKER_ID_NOT_REGISTERED]", func() { unregister(102) }},
+		{"node remove three --yes", cli.ExitUsage, "is not a node id", nil},
+		{"config check /nonexistent", cli.ExitConfig, "no such file", nil},
+		{"config print --set node.id=x", cli.ExitConfig, "is not a whole number", nil},
+		{"errors NOPE", cli.ExitNotFound, "no Kafka error", nil},
+		{"cluster upgrade --dry-run", cli.ExitDone, "", nil},
 	} {
 		if c.setup != nil {
 			c.setup()
@@ -305,7 +310,7 @@ func TestExitCodes(t *testing.T) {
 		if r.code != c.code || !strings.Contains(r.err, c.err) {
 			t.Errorf("%s: exit code %d, want %d: %s", c.args, r.code, c.code, r.err)
 		}
-		if c.code != exitDone && c.code != exitConfig && !strings.HasPrefix(r.err, "error: ") {
+		if c.code != cli.ExitDone && c.code != cli.ExitConfig && !strings.HasPrefix(r.err, "error: ") {
 			t.Errorf("%s: %q does not begin with error:", c.args, r.err)
 		}
 	}
@@ -318,9 +323,9 @@ func TestCompletionOffersTopicsAndStaysSilentWithoutACluster(t *testing.T) {
 	if r := cordwood(t, f.Addr, "", "__complete", "topic", "delete", ""); r.code != 0 || !strings.HasPrefix(r.out, "orders\npayments\n") {
 		t.Errorf("%+v", r)
 	}
-	raised := completionTimeout
-	defer func() { completionTimeout = raised }()
-	completionTimeout = defaultCompletionTimeout // no other test runs, because this one is not parallel
+	raised := cli.CompletionTimeout
+	defer func() { cli.CompletionTimeout = raised }()
+	cli.CompletionTimeout = cli.DefaultCompletionTimeout // no other test runs, because this one is not parallel
 	start := time.Now()
 	if r := cordwood(t, "127.0.0.1:1", "", "__complete", "topic", "describe", ""); r.code != 0 || strings.Contains(r.out, "orders") ||
 		time.Since(start) > 3*time.Second {
@@ -374,59 +379,21 @@ func TestInterruptedCommandExits130(t *testing.T) {
 				<-time.After(time.Millisecond)
 			}
 		}()
-		if r := cordwoodCtx(ctx, f.Addr, "", strings.Fields(args)...); r.code != exitInterrupted {
+		if r := cordwoodCtx(ctx, f.Addr, "", strings.Fields(args)...); r.code != cli.ExitInterrupted {
 			t.Errorf("%s: %+v", args, r)
 		}
 	}
 }
 
-func TestWatcherSeesChanges(t *testing.T) {
-	at := time.Date(2026, 11, 29, 14, 6, 2, 0, time.UTC)
-	snap := func(ms int, controller int32, nodes map[int32]string, parts map[string]client.Partition) *snapshot {
-		return &snapshot{at: at.Add(time.Duration(ms) * time.Millisecond), controller: controller, nodes: nodes, partitions: parts}
-	}
-	var w watcher
-	var lines []string
-	for _, s := range []*snapshot{
-		snap(0, 1, map[int32]string{1: "alive", 2: "alive"},
-			map[string]client.Partition{"t/0": {Leader: 1, LeaderEpoch: 4, ISR: []int32{1, 2}}, "gone/0": {Leader: 1}}),
-		snap(100, -1, map[int32]string{1: "alive", 2: "alive"},
-			map[string]client.Partition{"t/0": {Leader: -1, LeaderEpoch: 4, ISR: []int32{1, 2}}, "gone/0": {Leader: 1}}),
-		snap(920, 2, map[int32]string{1: "dead", 2: "alive"},
-			map[string]client.Partition{"t/0": {Leader: 2, LeaderEpoch: 5, ISR: []int32{2}}, "new/0": {Leader: 2}}),
-		snap(1000, 2, map[int32]string{2: "alive", 3: "alive"},
-			map[string]client.Partition{"t/0": {Leader: 2, LeaderEpoch: 5, ISR: []int32{2}}, "new/0": {Leader: 2}}),
-	} {
-		for _, e := range w.next(s) {
-			lines = append(lines, e.Time[17:23]+" "+strings.Join(strings.Fields(e.line()), " "))
-		}
-	}
-	want := []string{
-		"02.100 cluster controller 1 → none",
-		"02.100 t/0 leader 1 → none (epoch 4)",
-		"02.920 cluster controller none → 2",
-		"02.920 node 1 node alive → dead",
-		"02.920 gone/0 topic there → deleted",
-		"02.920 new/0 topic - → created",
-		"02.920 t/0 leader none → 2 (epoch 5) unavailable for 0.82s",
-		"02.920 t/0 isr 1,2 → 2",
-		"03.000 node 1 node dead → -",
-		"03.000 node 3 node - → alive",
-	}
-	if d := cmp.Diff(want, lines); d != "" {
-		t.Error(d)
-	}
-}
-
 func TestHintsNameOnlyCommandsThatExist(t *testing.T) {
-	root := newRoot(&app{})
-	for name, n := range errorNotes {
-		if e, err := findError(name); err != nil || kafkaName(e) != name {
+	root := newRoot(&cli.App{})
+	for name, n := range cli.ErrorNotes {
+		if e, err := findError(name); err != nil || cli.KafkaName(e) != name {
 			t.Errorf("%s is no Kafka error: %v", name, err)
 		}
-		checkCommands(t, root, n.remedy)
+		checkCommands(t, root, n.Remedy)
 	}
-	texts := []string{recoverHint}
+	texts := []string{admincmd.RecoverHint}
 	for _, kind := range client.ReasonKinds() {
 		advice, _ := client.AdviceFor(kind)
 		texts = append(texts, advice.Command)
@@ -434,7 +401,7 @@ func TestHintsNameOnlyCommandsThatExist(t *testing.T) {
 	for _, err := range []error{kerr.InvalidRequest, &client.NoTopicError{Topic: "x"}, &client.NoPartitionError{Topic: "x"}} {
 		var ke *kerr.Error
 		errors.As(err, &ke)
-		texts = append(texts, hintFor(err, ke))
+		texts = append(texts, cli.HintFor(err, ke))
 	}
 	for _, text := range texts {
 		checkCommands(t, root, text)
@@ -469,11 +436,11 @@ func TestConfigCommands(t *testing.T) {
 	want := bad + ":2:9: unknown key \"bnid\" (did you mean \"bind\"?)\n" +
 		bad + ":3:27: storage.segment_bytes: \"1gb\" is not a size; write 1GiB or 1073741824\n" +
 		"error: 2 validation errors in the configuration\n"
-	if r.code != exitConfig || r.err != want {
+	if r.code != cli.ExitConfig || r.err != want {
 		t.Errorf("%d %s", r.code, cmp.Diff(want, r.err))
 	}
 	r = cordwood(t, "", "", "config", "check", bad, "-o", "json")
-	if r.code != exitConfig || !strings.Contains(r.out, `"valid": false`) || !strings.Contains(r.out, `"where": "`+bad+`:2:9"`) {
+	if r.code != cli.ExitConfig || !strings.Contains(r.out, `"valid": false`) || !strings.Contains(r.out, `"where": "`+bad+`:2:9"`) {
 		t.Errorf("%+v", r)
 	}
 	good := filepath.Join(t.TempDir(), "cordwood.yaml")
@@ -497,7 +464,7 @@ func TestConfigCommands(t *testing.T) {
 		!strings.Contains(r.out, `"key": "storage.disk_stop"`) {
 		t.Errorf("%+v", r)
 	}
-	if r := cordwood(t, "", "", "config", "print", "--defaults", "--changed"); r.code != exitUsage {
+	if r := cordwood(t, "", "", "config", "print", "--defaults", "--changed"); r.code != cli.ExitUsage {
 		t.Errorf("%+v", r)
 	}
 }

@@ -7,6 +7,9 @@ import (
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
 
+	"cordwood/cmd/cordwood/internal/admincmd"
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/cmd/cordwood/internal/recordcmd"
 	"cordwood/fsm/metadata"
 	"cordwood/transport/client"
 )
@@ -14,52 +17,52 @@ import (
 // This file says what a shell completes for which flag and argument.
 
 // flagCompletions returns the completions by "COMMAND --flag", or by "--flag" for all other commands that have it.
-func (a *app) flagCompletions() map[string]cobra.CompletionFunc {
+func flagCompletions(a *cli.App) map[string]cobra.CompletionFunc {
 	positions := oneOf("beginning", "end")
 	return map[string]cobra.CompletionFunc{
-		"--output":          oneOf(outputFormats...),
+		"--output":          oneOf(cli.OutputFormats...),
 		"--mechanism":       oneOf(client.Mechanisms...),
-		"--profile":         a.completeProfiles,
-		"--from":            a.completeProfiles,
-		"--topic":           a.completeTopics,
-		"--group":           a.completeGroups,
-		"--share-group":     a.completeGroups,
-		"--replay-to":       a.completeTopics,
+		"--profile":         a.CompleteProfiles,
+		"--from":            a.CompleteProfiles,
+		"--topic":           a.CompleteTopics,
+		"--group":           admincmd.CompleteGroups(a),
+		"--share-group":     admincmd.CompleteGroups(a),
+		"--replay-to":       a.CompleteTopics,
 		"--acknowledge":     oneOf("accept", "release", "reject"),
 		"--acks":            oneOf("all", "isr", "quorum", "leader"),
 		"--min-acks":        oneOf("0", "1", "all"),
 		"--commit":          oneOf("isr", "quorum"),
 		"--durability":      oneOf("memory", "disk"),
-		"--compression":     oneOf(codecNames...),
+		"--compression":     oneOf(recordcmd.CodecNames...),
 		"--isolation-level": oneOf("read_committed", "read_uncommitted"),
 		"--acls":            oneOf("selected", "all", "none"),
 		"--continuous":      oneOf("on", "off"),
-		"--throttle":        oneOf("off", defaultThrottle),
-		"--set-throttle":    oneOf("off", defaultThrottle),
+		"--throttle":        oneOf("off", cli.DefaultThrottle),
+		"--set-throttle":    oneOf("off", cli.DefaultThrottle),
 		"--delete-config":   oneOf(settingNames(metadata.Settings())...),
-		"--if-down":         commaSeparated(a.completeNodes),
+		"--if-down":         commaSeparated(a.CompleteNodes),
 		"--operation": commaSeparated(oneOf("read", "write", "create", "delete", "alter", "describe", "describe-configs", "alter-configs",
 			"cluster-action", "idempotent-write", "all")),
 
 		"bench commit --rules":          commaSeparated(oneOf("leader", "quorum", "isr")),
-		"cluster config --node":         a.completeNodes,
+		"cluster config --node":         a.CompleteNodes,
 		"cluster config --unset":        oneOf(settingNames(metadata.BrokerSettings())...),
 		"consume --offset":              positions,
 		"dev --topic":                   cobra.NoFileCompletions,
 		"group reset --to":              positions,
-		"partition elect --to":          a.completeNodes,
-		"partition move --to":           commaSeparated(a.completeNodes),
+		"partition elect --to":          a.CompleteNodes,
+		"partition move --to":           commaSeparated(a.CompleteNodes),
 		"produce --acks":                oneOf("0", "1", "all"),
-		"produce --input":               oneOf(inputLines, inputJSON),
+		"produce --input":               oneOf(recordcmd.InputLines, recordcmd.InputJSON),
 		"topic delete-records --before": oneOf("end"),
 		"torture --client":              oneOf("franz", "librdkafka", "both"),
-		"txn abort --partition":         a.completePartitions,
+		"txn abort --partition":         a.CompletePartitions,
 	}
 }
 
 // registerCompletions adds completions to all flags in flagCompletions, and to the arguments of commands that have none.
-func (a *app) registerCompletions(root *cobra.Command) {
-	completions := a.flagCompletions()
+func registerCompletions(a *cli.App, root *cobra.Command) {
+	completions := flagCompletions(a)
 	// Registering fails only for a flag that is missing or has a completion, which then stays.
 	root.PersistentFlags().VisitAll(func(f *pflag.Flag) {
 		if complete := completions["--"+f.Name]; complete != nil {
@@ -67,13 +70,13 @@ func (a *app) registerCompletions(root *cobra.Command) {
 		}
 	})
 	eachCommand(root, func(cmd *cobra.Command) {
-		name := commandName(cmd)
+		name := cli.CommandName(cmd)
 		cmd.Flags().VisitAll(func(f *pflag.Flag) {
 			complete := completions[name+" --"+f.Name]
 			if complete == nil {
 				complete = completions["--"+f.Name]
 			}
-			if f == topicConfigFlag(cmd) {
+			if f == cli.TopicConfigFlag(cmd) {
 				complete = configKeys(metadata.Settings())
 			}
 			if complete != nil {
@@ -81,24 +84,24 @@ func (a *app) registerCompletions(root *cobra.Command) {
 			}
 		})
 		if cmd.ValidArgsFunction == nil && cmd.ValidArgs == nil {
-			cmd.ValidArgsFunction = a.argumentCompletion(cmd)
+			cmd.ValidArgsFunction = argumentCompletion(a, cmd)
 		}
 	})
 }
 
 // argumentCompletion derives a completion from a command's usage line. It returns nil if there is none.
-func (a *app) argumentCompletion(cmd *cobra.Command) cobra.CompletionFunc {
+func argumentCompletion(a *cli.App, cmd *cobra.Command) cobra.CompletionFunc {
 	_, arguments, _ := strings.Cut(cmd.Use, " ")
-	name := commandName(cmd)
+	name := cli.CommandName(cmd)
 	switch {
 	case arguments == "NODE":
-		return firstArgument(a.completeNodes)
+		return firstArgument(a.CompleteNodes)
 	case arguments == "TOPIC/PARTITION":
-		return firstArgument(a.completePartitions)
+		return firstArgument(a.CompletePartitions)
 	case name == "cluster config":
 		return configKeys(metadata.BrokerSettings())
 	case strings.HasPrefix(name, "mirror ") && name != "mirror create":
-		return firstArgument(a.completeMirrors)
+		return firstArgument(a.CompleteMirrors)
 	}
 	return nil
 }

@@ -6,6 +6,8 @@ import (
 	"testing"
 
 	"github.com/stretchr/testify/require"
+
+	"cordwood/cmd/cordwood/internal/cli"
 )
 
 func configFixture(t *testing.T, name, text string) string {
@@ -18,7 +20,7 @@ func configFixture(t *testing.T, name, text string) string {
 func TestConfigImportConvertsServerProperties(t *testing.T) {
 	file := configFixture(t, "server.properties", "node.id=1\nlog.dirs=data\nauto.create.topics.enable=true\nnum.io.threads=8\n")
 	r := cordwood(t, "", "", "config", "check", file)
-	require.Equal(t, exitConfig, r.code)
+	require.Equal(t, cli.ExitConfig, r.code)
 	require.Contains(t, r.err, "Kafka's properties format")
 	require.Contains(t, r.err, "node.data_dir for log.dirs, topics.auto_create for auto.create.topics.enable")
 
@@ -29,7 +31,7 @@ func TestConfigImportConvertsServerProperties(t *testing.T) {
 	require.Equal(t, result{out: imported + ": valid\n"}, cordwood(t, "", "", "config", "check", imported))
 
 	r = cordwood(t, "", "", "config", "import", configFixture(t, "tls.properties", "listeners=SSL://:9092\n"))
-	require.Equal(t, exitConfig, r.code)
+	require.Equal(t, cli.ExitConfig, r.code)
 	require.Empty(t, r.out)
 }
 
@@ -43,8 +45,8 @@ func TestKafkaDataIsRefusedUntouched(t *testing.T) {
 	dir := filepath.Dir(configFixture(t, "meta.properties", "#\n#Tue Mar 03 10:00:00 UTC 2026\nversion=1\nnode.id=1\ncluster.id=A\n"))
 	t.Setenv("KAFKA_NODE_ID", "1")
 	for code, args := range map[int][]string{
-		exitConfig:  {"serve", "--set", "node.data_dir=" + dir},
-		exitRefused: {"node", "reset", "--yes", "--data", dir},
+		cli.ExitConfig:  {"serve", "--set", "node.data_dir=" + dir},
+		cli.ExitRefused: {"node", "reset", "--yes", "--data", dir},
 	} {
 		r := cordwood(t, "", "", args...)
 		require.Equal(t, code, r.code)

@@ -2,10 +2,11 @@ package main
 
 import (
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"cordwood/cmd/cordwood/internal/cli"
 )
 
 // This file gives all commands the same verbs and short flags, so that a new command gets them without asking.
@@ -42,11 +43,6 @@ func eachCommand(cmd *cobra.Command, visit func(*cobra.Command)) {
 	}
 }
 
-// commandName returns a command's path without the program, such as "topic create".
-func commandName(cmd *cobra.Command) string {
-	return strings.TrimPrefix(cmd.CommandPath(), "cordwood ")
-}
-
 // ownFlags returns the visible flags of a command, without the global ones and --help.
 func ownFlags(cmd *cobra.Command) (flags []*pflag.Flag) {
 	cmd.LocalFlags().VisitAll(func(f *pflag.Flag) {
@@ -59,7 +55,7 @@ func ownFlags(cmd *cobra.Command) (flags []*pflag.Flag) {
 
 // addStandardVerbs adds a command's standard verbs as aliases, unless its noun has a command of that name.
 func addStandardVerbs(cmd *cobra.Command) {
-	for _, verb := range slices.Concat(standardVerbs[cmd.Name()], specialVerbs[commandName(cmd)]) {
+	for _, verb := range slices.Concat(standardVerbs[cmd.Name()], specialVerbs[cli.CommandName(cmd)]) {
 		taken := slices.ContainsFunc(cmd.Parent().Commands(), func(c *cobra.Command) bool { return c.Name() == verb || c.HasAlias(verb) })
 		if !taken {
 			cmd.Aliases = append(cmd.Aliases, verb)

@@ -13,6 +13,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/cmd/cordwood/internal/clitest"
 	"cordwood/integration/harness"
 	"cordwood/transport/client"
 )
@@ -37,18 +39,19 @@ func TestCredentialFilesWithBOM(t *testing.T) {
 	keys, token := signedToken(t, "admin")
 	idp := httptest.NewTLSServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) { http.ServeFile(w, r, keys) }))
 	defer idp.Close()
-	ca := fileWith(t, "ca.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: idp.Certificate().Raw}))
+	ca := clitest.FileWith(t, "ca.pem", pem.EncodeToMemory(&pem.Block{Type: "CERTIFICATE", Bytes: idp.Certificate().Raw}))
 	sasl, plaintext := serveListener(t, fmt.Sprintf("cluster: { secret_file: %ssecret-bom.txt }\n"+
 		"access: { first_user_file: %[1]sfirst-user-bom.txt, tokens: { keys: %q, ca_file: %q, issuer: idp, audience: cordwood } }",
 		credentialsDir, idp.URL, ca), "login: { mechanisms: [SCRAM-SHA-512, OAUTHBEARER], without_tls: true }")
-	require.Equal(t, exitDone, cordwood(t, plaintext, "", "user", "add", "new", "--new-password-file", passwordBOM).code)
-	require.Equal(t, exitDone, cordwood(t, plaintext, "", "user", "add", "old", "--new-password-file", passwordBOM).code)
+	require.Equal(t, cli.ExitDone, cordwood(t, plaintext, "", "user", "add", "new", "--new-password-file", passwordBOM).code)
+	require.Equal(t, cli.ExitDone, cordwood(t, plaintext, "", "user", "add", "old", "--new-password-file", passwordBOM).code)
 	c, err := client.Connect(t.Context(), client.Options{Seeds: []string{plaintext}, Timeout: 20 * time.Second})
 	require.NoError(t, err)
 	defer c.Close()
 	require.NoError(t, c.SetPassword(t.Context(), "old", "\uFEFFexample-password"))
 
-	plain, tokenFile := fileWith(t, "plain", []byte("example-password")), fileWith(t, "token", []byte("\uFEFF\r\n"+token+" \r\n"))
+	plain, tokenFile := clitest.FileWith(t, "plain", []byte("example-password")),
+		clitest.FileWith(t, "token", []byte("\uFEFF\r\n"+token+" \r\n"))
 	for name, args := range map[string][]string{
 		"first user":             {"--user", "admin", "--password-file", plain},
 		"new password":           {"--user", "new", "--password-file", plain},
@@ -58,11 +61,11 @@ func TestCredentialFilesWithBOM(t *testing.T) {
 	} {
 		t.Run(name, func(t *testing.T) {
 			r := cordwood(t, sasl, "", append(args, "user", "list")...)
-			require.Equal(t, exitDone, r.code, r.err)
+			require.Equal(t, cli.ExitDone, r.code, r.err)
 			require.NotContains(t, r.err, string(client.WrongPassword))
 		})
 	}
-	require.Equal(t, exitUnauthorised, cordwood(t, sasl, "", "--user", "nobody", "--password-file", passwordBOM, "user", "list").code)
+	require.Equal(t, cli.ExitUnauthorised, cordwood(t, sasl, "", "--user", "nobody", "--password-file", passwordBOM, "user", "list").code)
 	require.Contains(t, cordwood(t, plaintext, "", "--ca", credentialsDir+"ca-bom.pem", "user", "list").err, string(client.NoTLS))
 }
 
@@ -75,10 +78,10 @@ func TestSPIFFECertificateWithAnEncryptedKey(t *testing.T) {
 			cert, key, passwordBOM))
 	args := []string{"user", "list", "--ca", cert, "--cert", cert, "--key", key}
 	require.Contains(t, cordwood(t, mutual, "", args...).err, "--key-password-file")
-	properties := fileWith(t, "client.properties", []byte("security.protocol=SSL\nssl.key.password=example-password\n"))
+	properties := clitest.FileWith(t, "client.properties", []byte("security.protocol=SSL\nssl.key.password=example-password\n"))
 	cordwood(t, mutual, "", append(args, "--command-config", properties)...).succeeded(t)
 	r := cordwood(t, mutual, "", append(args, "--key-password-file", passwordBOM)...)
-	require.Equal(t, exitDone, r.code, r.err)
+	require.Equal(t, cli.ExitDone, r.code, r.err)
 }
 
 // The system's roots are loaded once, so the test needs a process of its own.

@@ -3,7 +3,6 @@ package main
 import (
 	"archive/zip"
 	"bytes"
-	"context"
 	"encoding/json"
 	"fmt"
 	"io"
@@ -12,11 +11,11 @@ import (
 	"path/filepath"
 	"strings"
 	"testing"
-	"time"
 
 	"github.com/stretchr/testify/require"
 
-	"cordwood/transport/certs"
+	"cordwood/cmd/cordwood/internal/admincmd"
+	"cordwood/cmd/cordwood/internal/cli"
 )
 
 // closedAddress returns an address where nothing listens any more.
@@ -28,7 +27,7 @@ func closedAddress(t *testing.T) string {
 	return l.Addr().String()
 }
 
-func unzipBundle(t *testing.T, data []byte) (files map[string]string, manifest bundleView) {
+func unzipBundle(t *testing.T, data []byte) (files map[string]string, manifest admincmd.BundleView) {
 	t.Helper()
 	archive, err := zip.NewReader(bytes.NewReader(data), int64(len(data)))
 	require.NoError(t, err)
@@ -61,7 +60,7 @@ func TestBundleOfAnUnreachableClusterHasTheLocalParts(t *testing.T) {
 		"--log", write("00000000000000000000.log", "a record"), "--log", write("renamed.log", "\x00\x00\x00\x00a record"),
 		"--config", write("cordwood.yaml", "cluster: { password: PLANTED }\nraft: { voters: PLANTED }\n")}
 	r := cordwood(t, closedAddress(t), "from stdin\n", args...)
-	require.Equal(t, exitPartial, r.code, r.err)
+	require.Equal(t, cli.ExitPartial, r.code, r.err)
 
 	info, err := os.Stat(path)
 	require.NoError(t, err)
@@ -69,7 +68,7 @@ func TestBundleOfAnUnreachableClusterHasTheLocalParts(t *testing.T) {
 	data, err := os.ReadFile(path)
 	require.NoError(t, err)
 	files, manifest := unzipBundle(t, data)
-	require.Equal(t, []string{"doctor.json", "doctor.txt", "logs/1-node.log", "logs/2-stdin.log", "manifest.json"}, sortedKeys(files))
+	require.Equal(t, []string{"doctor.json", "doctor.txt", "logs/1-node.log", "logs/2-stdin.log", "manifest.json"}, cli.SortedKeys(files))
 	require.Contains(t, files["doctor.txt"], "connection-refused")
 	require.Equal(t, "from stdin\n", files["logs/2-stdin.log"])
 	require.True(t, strings.HasSuffix(log.String(), "\n"+files["logs/1-node.log"]), "a log keeps its last whole lines")
@@ -86,7 +85,7 @@ func TestBundleOfAnUnreachableClusterHasTheLocalParts(t *testing.T) {
 	require.Equal(t, []string{"cluster", "local/", "logs/3-00000000000000000000.log", "logs/4-renamed.log"}, missing)
 	require.NotContains(t, fmt.Sprint(files), "PLANTED")
 
-	require.Equal(t, exitExists, cordwood(t, closedAddress(t), "", args...).code)
+	require.Equal(t, cli.ExitExists, cordwood(t, closedAddress(t), "", args...).code)
 	again, err := os.ReadFile(path)
 	require.NoError(t, err)
 	require.Equal(t, data, again)
@@ -99,77 +98,11 @@ func TestBundleRejectsBadFlagsAndLeavesNoFile(t *testing.T) {
 	t.Parallel()
 	dir := t.TempDir()
 	for args, code := range map[string]int{
-		"--max-size 1KiB": exitUsage, "--max-size lots": exitUsage, "--log " + dir + "/none": exitNotFound,
-		"--config " + dir + "/none": exitNotFound, "-b 127.0.0.1:port": exitUsage,
+		"--max-size 1KiB": cli.ExitUsage, "--max-size lots": cli.ExitUsage, "--log " + dir + "/none": cli.ExitNotFound,
+		"--config " + dir + "/none": cli.ExitNotFound, "-b 127.0.0.1:port": cli.ExitUsage,
 	} {
 		r := cordwood(t, closedAddress(t), "", append([]string{"debug", "bundle", filepath.Join(dir, "b.zip")}, strings.Fields(args)...)...)
 		require.Equal(t, code, r.code, "%s: %s", args, r.err)
 		require.NoFileExists(t, filepath.Join(dir, "b.zip"))
 	}
-}
-
-func TestLogThatNeverEndsIsCutOff(t *testing.T) {
-	t.Parallel()
-	r, w := io.Pipe()
-	defer func() { _ = w.Close() }()
-	ctx, cancel := context.WithCancel(t.Context())
-	go func() {
-		_, _ = w.Write([]byte("so far\n"))
-		_, _ = w.Write(nil) // returns once the reader has stored the line and reads again
-		cancel()
-	}()
-	text, _, err := readLogTail(ctx, "-", r)
-	require.ErrorIs(t, err, context.Canceled)
-	require.Equal(t, "so far\n", string(text))
-}
-
-func TestLongLogKeepsItsEnd(t *testing.T) {
-	t.Parallel()
-	line := strings.Repeat(".", 1023) + "\n"
-	whole := strings.Repeat(line, 2*maxTextBytes/len(line)+5) + "last\n"
-	path := filepath.Join(t.TempDir(), "long")
-	require.NoError(t, os.WriteFile(path, []byte(whole), 0o600))
-	for _, name := range []string{path, "-"} {
-		text, truncated, err := readLogTail(t.Context(), name, strings.NewReader(whole))
-		require.NoError(t, err)
-		require.True(t, truncated)
-		require.True(t, string(text) == whole[len(whole)-(maxTextBytes-len(line)+len("last\n")):], name)
-	}
-}
-
-func TestRedactLog(t *testing.T) {
-	for in, want := range map[string]string{
-		`GET https://bob:a/b@c@registry:8081/x?key=k failed`:   `GET https://[redacted]registry:8081/x?[redacted] failed`,
-		`token eyJhbGciOi.eyJzdWIiOi.c2ln expired`:             `token [redacted] expired`,
-		`Authorization: Basic YWRtaW46eA==`:                    `Authorization: Basic [redacted]`,
-		`required username="a" password="p w\"x";`:             `required username="a" password=[redacted];`,
-		`{"clientSecret": "s3", "err":"password=\"a b\" bad"}`: `{"clientSecret": [redacted], "err":"password=[redacted] bad"}`,
-		`CORDWOOD_PASSWORD=abc cordwood`:                       `CORDWOOD_PASSWORD=[redacted] cordwood`,
-		`my own-password here`:                                 `my [redacted] here`,
-		`key="-----BEGIN EC PRIVATE KEY-----\nMHcC\n-----END"`: `key="-----BEGIN EC PRIVATE KEY-----[redacted]`,
-		`wrong user name or password: the token has no exp`:    `wrong user name or password: the token has no exp`,
-		`cluster.secret_file=/etc/secret`:                      `cluster.secret_file=/etc/secret`,
-	} {
-		require.Equal(t, want+"\n", string(redactLog([]byte(in+"\n"), "own-password")))
-	}
-	ca, err := certs.NewAuthority("test", time.Now())
-	require.NoError(t, err)
-	key, err := ca.Key()
-	require.NoError(t, err)
-	for _, prefix := range []string{"", "Jan 02 03:04:05 n1 init[7]: "} {
-		var log string
-		for line := range strings.Lines(string(key)) {
-			log += prefix + line
-		}
-		want := prefix + "-----BEGIN PRIVATE KEY-----\n" + strings.Repeat("[redacted]\n", 3) + prefix + "-----END PRIVATE KEY-----\nnext\n"
-		require.Equal(t, want, string(redactLog([]byte(log+"next\n"), "")))
-	}
-}
-
-func FuzzRedactLog(f *testing.F) {
-	f.Add("a://b:c@d?e password=\"", "x\n")
-	f.Fuzz(func(t *testing.T, before, after string) {
-		const password = "0wn-pa55w0rd"
-		require.NotContains(t, string(redactLog([]byte(before+password+after), password)), password)
-	})
 }

@@ -9,12 +9,13 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"cordwood/integration/dev"
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/cmd/cordwood/internal/faultcmd"
 )
 
 func TestDevRejectsBadFlags(t *testing.T) {
 	foreign, kept := t.TempDir(), t.TempDir()
-	for _, name := range []string{filepath.Join(foreign, "notes"), filepath.Join(kept, devMarker), filepath.Join(kept, "n1")} {
+	for _, name := range []string{filepath.Join(foreign, "notes"), filepath.Join(kept, faultcmd.DevMarker), filepath.Join(kept, "n1")} {
 		require.NoError(t, os.WriteFile(name, nil, 0o600))
 	}
 	for args, want := range map[string]string{
@@ -32,46 +33,16 @@ func TestDevRejectsBadFlags(t *testing.T) {
 		"--nodes 3 --dir " + kept: "use --nodes 1",
 	} {
 		var out strings.Builder
-		require.Equal(t, exitUsage, run(t.Context(), strings.Fields("dev "+args), strings.NewReader(""), &out, &out), args)
+		require.Equal(t, cli.ExitUsage, run(t.Context(), strings.Fields("dev "+args), strings.NewReader(""), &out, &out), args)
 		require.Contains(t, out.String(), want)
 	}
-}
-
-func TestDevGuardKillsOnlyWhatStillRuns(t *testing.T) {
-	in := strings.NewReader("10 true\n11 true\n-12 true\n10 false\n0 true\n-1 true\n1 true\n")
-	require.Equal(t, map[int]bool{11: true, -12: true}, watchedAtEnd(in))
-}
-
-func TestDevGuardRemovesOnlyTemporaryDirectories(t *testing.T) {
-	owned, remove, err := makeOwnedDir(t.TempDir(), demoPrefix)
-	require.NoError(t, err)
-	defer func() { require.NoError(t, remove()) }()
-	kept, err := os.MkdirTemp(t.TempDir(), demoPrefix)
-	require.NoError(t, err)
-	require.NoError(t, removeAbandoned(kept))
-	require.NoError(t, removeAbandoned(owned))
-	require.DirExists(t, kept)
-	require.NoDirExists(t, owned)
-}
-
-func TestFaultOutput(t *testing.T) {
-	var out strings.Builder
-	v := &faultsView{APIVersion: apiVersion, Faults: []dev.Fault{
-		{ID: 1, Spec: dev.Spec{Action: "error", API: "Produce", Topic: "orders", Partition: new(int32), Error: "REQUEST_TIMED_OUT", Count: 3},
-			Matched: 2, Fired: 2, Active: true},
-		{ID: 2, Spec: dev.Spec{Action: "kill-coordinator", Group: "bill\x1b[2Jing", Count: 1}, Fired: 1, Node: 3},
-	}}
-	for _, format := range []string{"table", "json"} {
-		require.NoError(t, (&app{out: &out, output: format}).print(v))
-	}
-	golden(t, "fault_list", out.String())
 }
 
 func TestFaultWithoutDev(t *testing.T) {
 	l, err := net.Listen("tcp", "127.0.0.1:0")
 	require.NoError(t, err)
 	require.NoError(t, l.Close())
-	for url, want := range map[string]int{"http://" + l.Addr().String(): exitUnreachable, l.Addr().String(): exitUsage} {
+	for url, want := range map[string]int{"http://" + l.Addr().String(): cli.ExitUnreachable, l.Addr().String(): cli.ExitUsage} {
 		var out strings.Builder
 		require.Equal(t, want, run(t.Context(), []string{"fault", "list", "--url", url}, nil, &out, &out), out.String())
 	}

@@ -9,13 +9,14 @@ import (
 	"github.com/spf13/cobra"
 
 	"cordwood/cluster/broker"
+	"cordwood/cmd/cordwood/internal/cli"
 	"cordwood/configs"
 	"cordwood/fsm/metadata"
 )
 
-func newDocsCommand(a *app) *cobra.Command {
+func newDocsCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{
-		Use: "docs DIR", Short: "Write the reference pages of this version to a directory", Hidden: true, Args: takes(1, 1, "a directory"),
+		Use: "docs DIR", Short: "Write the reference pages of this version to a directory", Hidden: true, Args: cli.Takes(1, 1, "a directory"),
 		RunE: func(_ *cobra.Command, args []string) error {
 			if err := os.MkdirAll(args[0], 0o755); err != nil {
 				return err
@@ -29,7 +30,7 @@ func newDocsCommand(a *app) *cobra.Command {
 					return err
 				}
 			}
-			a.note("wrote %d pages to %s", len(pages), args[0])
+			a.Note("wrote %d pages to %s", len(pages), args[0])
 			return nil
 		},
 	}

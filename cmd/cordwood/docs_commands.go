@@ -7,11 +7,13 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/spf13/pflag"
+
+	"cordwood/cmd/cordwood/internal/cli"
 )
 
 // commandsPage describes every command. It builds its own tree, because defaults such as that of --brokers follow the environment.
 func commandsPage() string {
-	root := newRoot(&app{})
+	root := newRoot(&cli.App{})
 	root.InitDefaultVersionFlag()
 	root.InitDefaultCompletionCmd()
 	var b strings.Builder

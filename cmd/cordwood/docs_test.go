@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"cordwood/cluster/broker"
+	"cordwood/cmd/cordwood/internal/cli"
 )
 
 func TestReferencePagesAreUpToDate(t *testing.T) {
@@ -65,14 +66,14 @@ func TestCommandsPageListsRunnableParents(t *testing.T) {
 func TestCommandsPageHasEveryFlagAndDefaultOfTheHelp(t *testing.T) {
 	page := commandsPage()
 	flagLine := regexp.MustCompile(`(?m)^  (?:-\w, |    )(--[\w-]+).*?(?:\(default "?\[?([^ ]*?)\]?"?\))?$`)
-	eachCommand(newRoot(&app{}), func(c *cobra.Command) {
+	eachCommand(newRoot(&cli.App{}), func(c *cobra.Command) {
 		if c.Hidden || onlyHoldsCommands(c) {
 			return
 		}
 		_, section, found := strings.Cut(page, "## `"+strings.TrimSuffix(c.UseLine(), " [flags]")+"`")
 		require.True(t, found, c.CommandPath())
 		section, _, _ = strings.Cut(section, "\n## ")
-		_, flags, _ := strings.Cut(cordwood(t, "", "", append(strings.Fields(commandName(c)), "--help")...).out, "\nFlags:\n")
+		_, flags, _ := strings.Cut(cordwood(t, "", "", append(strings.Fields(cli.CommandName(c)), "--help")...).out, "\nFlags:\n")
 		for _, m := range flagLine.FindAllStringSubmatch(flags, -1) {
 			name, fallback := m[1], m[2]
 			if name == "--help" {

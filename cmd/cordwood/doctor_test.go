@@ -6,7 +6,6 @@ import (
 	"net/http"
 	"net/http/httptest"
 	"strconv"
-	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -15,11 +14,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 	"github.com/twmb/franz-go/pkg/kversion"
 
+	"cordwood/cmd/cordwood/internal/admincmd"
+	"cordwood/cmd/cordwood/internal/cli"
 	"cordwood/cmd/cordwood/internal/kfaketest"
 	"cordwood/transport/client"
 )
 
-func runDoctor(t *testing.T, brokers string, args ...string) (v doctorView, code int) {
+func runDoctor(t *testing.T, brokers string, args ...string) (v admincmd.DoctorView, code int) {
 	t.Helper()
 	r := cordwood(t, brokers, "", append([]string{"doctor", "-o", "json", "--timeout", "25s"}, args...)...)
 	require.NoError(t, json.Unmarshal([]byte(r.out), &v), r.err)
@@ -38,8 +39,8 @@ func TestDoctorPassesNoCheckWithoutACluster(t *testing.T) {
 	web := httptest.NewServer(http.NotFoundHandler())
 	defer web.Close()
 	v, code := runDoctor(t, closedAddress(t)+","+web.Listener.Addr().String())
-	require.Equal(t, exitUnreachable, code)
-	require.Equal(t, []string{"connection-refused", "not-a-broker"}, v.names())
+	require.Equal(t, cli.ExitUnreachable, code)
+	require.Equal(t, []string{"connection-refused", "not-a-broker"}, v.Names())
 	require.Equal(t, []string{"passed", "failed", "not-checked", "not-checked", "not-checked", "not-checked"}, hopStatuses(v.Connections[0]))
 	require.Equal(t, []string{"passed", "passed", "unused", "failed", "not-checked", "not-checked"}, hopStatuses(v.Connections[1]))
 	for _, c := range v.Checks[1:] {
@@ -56,7 +57,7 @@ func TestDoctorChecksAnOldKafkaAsFarAsItCan(t *testing.T) {
 	defer kafka.Close()
 	address := kafka.ListenAddrs()[0]
 	v, code := runDoctor(t, address, "--ignore", "defaults-conflict")
-	require.Equal(t, exitPartial, code, "%+v", v)
+	require.Equal(t, cli.ExitPartial, code, "%+v", v)
 	require.Equal(t, []string{"passed", "passed", "unused", "passed", "unused", "passed"}, hopStatuses(v.Connections[1]))
 	statuses := map[string]string{}
 	for _, c := range v.Checks {
@@ -74,7 +75,7 @@ func TestDoctorChecksAnOldKafkaAsFarAsItCan(t *testing.T) {
 		return resp, nil, true
 	})
 	v, code = runDoctor(t, address)
-	require.Equal(t, exitPartial, code, "%+v", v)
+	require.Equal(t, cli.ExitPartial, code, "%+v", v)
 	require.Equal(t, []string{"whether " + address + " leads to node 0: this requires DescribeConfigs on the cluster"}, v.Checks[0].NotChecked)
 
 	host, port, err := net.SplitHostPort(closedAddress(t))
@@ -88,34 +89,6 @@ func TestDoctorChecksAnOldKafkaAsFarAsItCan(t *testing.T) {
 		return resp, nil, true
 	})
 	v, code = runDoctor(t, address)
-	require.Equal(t, exitUnhealthy, code)
-	require.Equal(t, []string{"advertised-unreachable"}, v.names())
-}
-
-func TestDoctorReportText(t *testing.T) {
-	hops := func(statuses ...string) (out []client.DoctorHop) {
-		for i, s := range statuses {
-			out = append(out, client.DoctorHop{Name: client.DoctorHops[i], Status: s})
-		}
-		return out
-	}
-	const ok, off, skipped = client.StatusPassed, client.StatusUnused, client.StatusNotChecked
-	report := &client.DoctorReport{
-		Connections: []client.DoctorConnection{
-			{Address: "localhost:9092", Hops: hops(ok, ok, off, ok, off, ok)},
-			{Address: "n1\x1b[2J:9092", Node: new(int32(1)), Hops: hops(client.StatusFailed, skipped, skipped, skipped, skipped, skipped)},
-		},
-		Checks: []client.DoctorCheck{
-			{Name: "connections", Status: client.StatusFailed, Covers: "addresses"},
-			{Name: "health", Status: skipped, Covers: "disks", NotChecked: []string{"disk of node 1: no address leads to it"}},
-		},
-		Findings: []client.DoctorFinding{
-			{Kind: "advertised-unreachable", Severity: client.SeverityError, Details: []string{"n1 does not resolve"}, Fix: "advertise another"},
-			{Kind: "dev-mode", Severity: client.SeverityWarning},
-		},
-	}
-	var out strings.Builder
-	require.NoError(t, (&app{out: &out}).print(viewDoctor(report, []string{"dev-mode"})))
-	golden(t, "doctor.txt", out.String())
-	require.Equal(t, doctorIncomplete, viewDoctor(report, []string{"dev-mode", "advertised-unreachable"}).Verdict)
+	require.Equal(t, cli.ExitUnhealthy, code)
+	require.Equal(t, []string{"advertised-unreachable"}, v.Names())
 }

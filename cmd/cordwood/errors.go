@@ -10,6 +10,8 @@ import (
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
+
+	"cordwood/cmd/cordwood/internal/cli"
 )
 
 type errorView struct {
@@ -23,8 +25,8 @@ type errorView struct {
 	ExitCode    int    `json:"exitCode"`
 }
 
-func (v *errorView) table(w io.Writer, _ bool) {
-	fmt.Fprintf(w, "%s  code %d  retriable %s  exit code %d\n", v.Name, v.Code, yesNo(v.Retriable), v.ExitCode)
+func (v *errorView) Table(w io.Writer, _ bool) {
+	fmt.Fprintf(w, "%s  code %d  retriable %s  exit code %d\n", v.Name, v.Code, cli.YesNo(v.Retriable), v.ExitCode)
 	if v.Meaning == "" {
 		fmt.Fprintln(w, v.Description)
 		return
@@ -35,14 +37,14 @@ func (v *errorView) table(w io.Writer, _ bool) {
 	}
 }
 
-func (v *errorView) names() []string { return []string{v.Name} }
+func (v *errorView) Names() []string { return []string{v.Name} }
 
 type errorsView struct {
 	APIVersion string      `json:"apiVersion"`
 	Errors     []errorView `json:"errors"`
 }
 
-func (v *errorsView) table(w io.Writer, wide bool) {
+func (v *errorsView) Table(w io.Writer, wide bool) {
 	fmt.Fprint(w, "CODE\tNAME\tRETRIABLE\tEXIT")
 	if wide {
 		fmt.Fprint(w, "\tMEANING")
@@ -64,7 +66,7 @@ func (v *errorView) summary() string {
 	return v.Description
 }
 
-func (v *errorsView) names() []string {
+func (v *errorsView) Names() []string {
 	var out []string
 	for _, e := range v.Errors {
 		out = append(out, e.Name)
@@ -73,12 +75,12 @@ func (v *errorsView) names() []string {
 }
 
 func explain(e *kerr.Error) errorView {
-	name := kafkaName(e)
-	note := errorNotes[name]
-	v := errorView{APIVersion: apiVersion, Name: name, Code: e.Code, Retriable: e.Retriable, Description: e.Description,
-		Meaning: note.meaning, Remedy: note.remedy, ExitCode: note.exit}
+	name := cli.KafkaName(e)
+	note := cli.ErrorNotes[name]
+	v := errorView{APIVersion: cli.APIVersion, Name: name, Code: e.Code, Retriable: e.Retriable, Description: e.Description,
+		Meaning: note.Meaning, Remedy: note.Remedy, ExitCode: note.Exit}
 	if v.ExitCode == 0 {
-		v.ExitCode = exitOther
+		v.ExitCode = cli.ExitOther
 	}
 	return v
 }
@@ -102,44 +104,44 @@ func findError(s string) (*kerr.Error, error) {
 	all := knownErrors()
 	code, notCode := strconv.ParseInt(s, 10, 16)
 	for _, e := range all {
-		if notCode == nil && int64(e.Code) == code || strings.EqualFold(kafkaName(e), s) || strings.EqualFold(e.Message, s) {
+		if notCode == nil && int64(e.Code) == code || strings.EqualFold(cli.KafkaName(e), s) || strings.EqualFold(e.Message, s) {
 			return e, nil
 		}
 	}
-	f := &failure{code: exitNotFound, err: errors.New("there is no Kafka error " + s), hint: "cordwood errors lists all"}
+	f := &cli.Failure{Code: cli.ExitNotFound, Err: errors.New("there is no Kafka error " + s), Hint: "cordwood errors lists all"}
 	i := slices.IndexFunc(all, func(e *kerr.Error) bool { return len(s) > 3 && strings.Contains(e.Message, strings.ToUpper(s)) })
 	if i >= 0 {
-		f.hint = "did you mean " + kafkaName(all[i]) + "?"
+		f.Hint = "did you mean " + cli.KafkaName(all[i]) + "?"
 	}
 	return nil, f
 }
 
-func newErrorsCommand(a *app) *cobra.Command {
+func newErrorsCommand(a *cli.App) *cobra.Command {
 	return &cobra.Command{Use: "errors [NAME|CODE]", Short: "Explain the errors of the Kafka protocol",
-		Args: takes(0, 1, "at most one name or code"),
+		Args: cli.Takes(0, 1, "at most one name or code"),
 		ValidArgsFunction: func(*cobra.Command, []string, string) ([]string, cobra.ShellCompDirective) {
 			var names []string
 			for _, e := range knownErrors() {
-				names = append(names, kafkaName(e))
+				names = append(names, cli.KafkaName(e))
 			}
 			return names, cobra.ShellCompDirectiveNoFileComp
 		},
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if a.output == "help" {
-				return writeShape(a.out, &errorView{})
+			if a.Output == "help" {
+				return cli.WriteShape(a.Out, &errorView{})
 			}
 			if len(args) == 0 {
-				v := &errorsView{APIVersion: apiVersion}
+				v := &errorsView{APIVersion: cli.APIVersion}
 				for _, e := range knownErrors() {
 					v.Errors = append(v.Errors, explain(e))
 				}
-				return a.print(v)
+				return a.Print(v)
 			}
 			e, err := findError(args[0])
 			if err != nil {
 				return err
 			}
 			v := explain(e)
-			return a.print(&v)
+			return a.Print(&v)
 		}}
 }

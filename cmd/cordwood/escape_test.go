@@ -10,33 +10,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"go.yaml.in/yaml/v3"
 
-	"cordwood/configs"
+	"cordwood/cmd/cordwood/internal/clitest"
 	"cordwood/transport/client"
 )
 
-const hostileName = "red\x1b[31m\nsecond line\t\u009b\u202e\x7f"
-
-func TestNamesStayTextInLogs(t *testing.T) {
-	for format, want := range map[string]string{
-		"text": `group="red\x1b[31m\nsecond line\t\u009b\u202e\x7f"`,
-		"json": `"group":"red\u001b[31m\nsecond line\t\u009b\u202e\u007f"`,
-	} {
-		var out strings.Builder
-		logger, _ := newLogger(configs.Log{Level: "info", Format: format}, &out)
-		logger.Info("joined", "group", hostileName)
-		assert.Contains(t, out.String(), want)
-	}
-}
-
-func TestSanitizedLeavesTheOriginalAlone(t *testing.T) {
-	names := map[string][]string{"a\n": {"b\xfccher", "bücher\u3000本"}}
-	require.Equal(t, &map[string][]string{"a\ufffd": {`b\xfccher`, "bücher\u3000本"}}, sanitized(&names))
-	require.Equal(t, "b\xfccher", names["a\n"][0])
-}
-
 func TestNamesStayTextInEveryOutput(t *testing.T) {
 	t.Parallel()
-	const name = hostileName
+	const name = clitest.HostileName
 	node, _ := serveNode(t, "groups: { initial_rebalance_delay: 1ms }\naccess: { mode: report }")
 	run := func(command string) result {
 		args := strings.Fields(command)

@@ -13,12 +13,13 @@ import (
 	"strings"
 	"sync"
 	"testing"
-	"text/tabwriter"
 	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cordwood/cmd/cordwood/internal/admincmd"
+	"cordwood/cmd/cordwood/internal/cli"
 	"cordwood/integration/harness"
 	"cordwood/transport/client"
 )
@@ -46,12 +47,12 @@ http: { bind: %[6]q, kafka_exporter: true }
 	go func() { done <- cordwoodCtx(ctx, "", "", "serve", "--config", file) }()
 	t.Cleanup(func() {
 		stop()
-		if r := <-done; r.code != exitDone && r.code != exitInterrupted || t.Failed() {
+		if r := <-done; r.code != cli.ExitDone && r.code != cli.ExitInterrupted || t.Failed() {
 			t.Logf("the node ended with exit code %d:\n%s", r.code, r.err)
 		}
 	})
 	r := cordwood(t, "", "", "health", "--local", "--config", file, "--exit-when-healthy", "--timeout", "20s")
-	require.Equal(t, exitDone, r.code, r.err)
+	require.Equal(t, cli.ExitDone, r.code, r.err)
 	return at(1), at(4)
 }
 
@@ -59,8 +60,8 @@ http: { bind: %[6]q, kafka_exporter: true }
 func describedGroup(t *testing.T, brokers, name string) client.Group {
 	t.Helper()
 	r := cordwood(t, brokers, "", "group", "describe", name, "-o", "json")
-	require.Equal(t, exitDone, r.code, r.err)
-	var v groupsView
+	require.Equal(t, cli.ExitDone, r.code, r.err)
+	var v admincmd.GroupsView
 	require.NoError(t, json.Unmarshal([]byte(r.out), &v))
 	return v.Groups[0]
 }
@@ -107,7 +108,7 @@ func TestGroupFromItsFirstMemberToItsEnd(t *testing.T) {
 	done := func(args ...string) string {
 		t.Helper()
 		r := cordwood(t, node, "", args...)
-		require.Equal(t, exitDone, r.code, r.err)
+		require.Equal(t, cli.ExitDone, r.code, r.err)
 		return r.out
 	}
 	done("topic", "create", "orders", "-p", "1", "-r", "1")
@@ -161,7 +162,7 @@ func TestGroupFromItsFirstMemberToItsEnd(t *testing.T) {
 	require.Zero(t, g.Partitions[0].Expires, "it is being read")
 	for _, args := range []string{"group reset billing --to beginning --yes", "group delete billing --yes"} {
 		r := cordwood(t, node, "", strings.Fields(args)...)
-		require.Equal(t, exitRefused, r.code, r.err)
+		require.Equal(t, cli.ExitRefused, r.code, r.err)
 		require.Contains(t, r.err, "stop")
 	}
 	asked, err := client.Connect(t.Context(), client.Options{Seeds: []string{node}, Timeout: 10 * time.Second})
@@ -171,7 +172,7 @@ func TestGroupFromItsFirstMemberToItsEnd(t *testing.T) {
 	err = asked.CommitGroup(t.Context(), "billing", map[client.TopicPartition]int64{{Topic: "orders"}: 0})
 	require.ErrorAs(t, err, &busy, "the cluster refuses too, should a member join after the check")
 	interrupt()
-	require.Equal(t, exitInterrupted, <-member)
+	require.Equal(t, cli.ExitInterrupted, <-member)
 	g = describedGroup(t, node, "billing")
 	require.Empty(t, g.Members, "nobody waits for the session of a member that was interrupted")
 	require.EqualValues(t, 10, g.Partitions[0].Committed, "a refused reset changes nothing")
@@ -194,40 +195,14 @@ func TestGroupFromItsFirstMemberToItsEnd(t *testing.T) {
 	require.Empty(t, done("group", "list", "-o", "name"))
 }
 
-func TestDescribeAnnouncesOffsetsThatWillBeForgotten(t *testing.T) {
-	now := time.UnixMilli(1_893_000_000_000)
-	g := client.Group{
-		ListedGroup: client.ListedGroup{Name: "billing", State: "Stable", Coordinator: 2}, Assignor: "range", Lag: 10, LagSeconds: 0.05,
-		Members: []client.GroupMember{
-			{ID: "billing-1-x", ClientID: "billing-1", Host: "172.21.0.5", Assigned: map[string][]int32{"orders": {0, 1}, "audit": {0}}},
-			{ID: "billing-2-x", Host: "172.21.0.6"},
-		},
-		Partitions: []client.GroupPartition{
-			{Topic: "audit", Committed: -1, LogEnd: 7, Lag: -1, LagSeconds: -1, Member: "billing-1-x"},
-			{Topic: "orders", Committed: 1990, LogEnd: 2000, Lag: 10, LagSeconds: 0.05, Member: "billing-1-x"},
-			{Topic: "orders", Partition: 1, Committed: 5, LogEnd: 5, Member: "billing-1-x"},
-			{Topic: "past", Committed: 5, LogEnd: 5, Expires: now.Add(20 * time.Hour).UnixMilli()},
-			{Topic: "past", Partition: 1, Committed: 5, LogEnd: 5, Expires: now.Add(30 * time.Hour).UnixMilli()},
-			{Topic: "past", Partition: 2, Committed: 5, LogEnd: 5, Expires: now.Add(100 * time.Hour).UnixMilli()},
-		},
-	}
-	for name, wide := range map[string]bool{"group-describe.txt": false, "group-describe-wide.txt": true} {
-		var out bytes.Buffer
-		w := tabwriter.NewWriter(&out, 0, 8, 2, ' ', 0)
-		(&groupsView{apiVersion, []client.Group{g}, now}).table(w, wide)
-		require.NoError(t, w.Flush())
-		golden(t, name, out.String())
-	}
-}
-
 func TestSetsAndShowsTimeoutsOfGroup(t *testing.T) {
 	t.Parallel()
 	node, _ := serveNode(t, "")
 	shown := func(args ...string) map[string]string {
 		t.Helper()
 		r := cordwood(t, node, "", append([]string{"group", "set", "billing", "-o", "json"}, args...)...)
-		require.Equal(t, exitDone, r.code, r.err)
-		var v groupSettingsView
+		require.Equal(t, cli.ExitDone, r.code, r.err)
+		var v admincmd.GroupSettingsView
 		require.NoError(t, json.Unmarshal([]byte(r.out), &v))
 		out := map[string]string{}
 		for _, s := range v.Settings {
@@ -242,7 +217,7 @@ func TestSetsAndShowsTimeoutsOfGroup(t *testing.T) {
 	}, shown("consumer.session.timeout.ms=9000", "consumer.assignment.interval.ms=0"))
 
 	r := cordwood(t, node, "", "group", "set", "billing", "consumer.session.timeout.ms=10")
-	require.Equal(t, exitRefused, r.code)
+	require.Equal(t, cli.ExitRefused, r.code)
 	require.Contains(t, r.err, "groups.session_timeout_min")
 	require.Equal(t, "9000 true", shown()["session.timeout"])
 	require.Equal(t, normal, shown("--unset", "consumer.session.timeout.ms", "--unset", "consumer.assignment.interval.ms"))
@@ -255,7 +230,7 @@ func TestGroupsOfTheConsumerProtocolAreShownAndChangedLikeOthers(t *testing.T) {
 	done := func(args ...string) string {
 		t.Helper()
 		r := cordwood(t, node, "", args...)
-		require.Equal(t, exitDone, r.code, r.err)
+		require.Equal(t, cli.ExitDone, r.code, r.err)
 		return r.out
 	}
 	done("topic", "create", "orders", "-r", "1", "-p", "2")
@@ -270,7 +245,7 @@ func TestGroupsOfTheConsumerProtocolAreShownAndChangedLikeOthers(t *testing.T) {
 	go member.PollFetches(t.Context()) // the client commits what came before this
 	require.Eventually(t, func() bool {
 		r := cordwood(t, node, "", "group", "describe", "billing", "-o", "json")
-		return r.code == exitDone && strings.Contains(r.out, `"lag": 0,`)
+		return r.code == cli.ExitDone && strings.Contains(r.out, `"lag": 0,`)
 	}, 20*time.Second, 50*time.Millisecond)
 	g := describedGroup(t, node, "billing")
 	require.Equal(t, client.GroupConsumer, g.Type)
@@ -282,7 +257,7 @@ func TestGroupsOfTheConsumerProtocolAreShownAndChangedLikeOthers(t *testing.T) {
 	require.Contains(t, done("group", "list"), "consumer")
 	for _, args := range []string{"group reset billing --to beginning --yes", "group delete billing --yes"} {
 		r := cordwood(t, node, "", strings.Fields(args)...)
-		require.Equal(t, exitRefused, r.code, r.err)
+		require.Equal(t, cli.ExitRefused, r.code, r.err)
 		require.Contains(t, r.err, "stop")
 	}
 	member.Close()

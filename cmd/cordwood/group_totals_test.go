@@ -10,6 +10,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cordwood/cmd/cordwood/internal/admincmd"
+	"cordwood/cmd/cordwood/internal/cli"
 	"cordwood/transport/client"
 )
 
@@ -17,7 +19,7 @@ import (
 func decodeOutput[T any](t *testing.T, brokers string, args ...string) (v T) {
 	t.Helper()
 	r := cordwood(t, brokers, "", append(args, "-o", "json")...)
-	require.Equal(t, exitDone, r.code, r.err)
+	require.Equal(t, cli.ExitDone, r.code, r.err)
 	require.NoError(t, json.Unmarshal([]byte(r.out), &v))
 	return v
 }
@@ -36,8 +38,8 @@ func TestGroupTotalsMatchWhatTheConsumerStillReads(t *testing.T) {
 	require.Len(t, first, 1)
 	require.NoError(t, member.CommitRecords(ctx, first...))
 
-	why := decodeOutput[whyView](t, node, "group", "why", "billing")
-	listed := decodeOutput[groupListView](t, node, "group", "list").Groups[0]
+	why := decodeOutput[admincmd.WhyView](t, node, "group", "why", "billing")
+	listed := decodeOutput[admincmd.GroupListView](t, node, "group", "list").Groups[0]
 	described := cordwood(t, node, "", "group", "describe", "billing").out
 
 	var lag, uncommitted int64
@@ -54,8 +56,8 @@ func TestGroupTotalsMatchWhatTheConsumerStillReads(t *testing.T) {
 	}
 	require.Equal(t, []int64{299, uncommitted}, []int64{why.Unread, why.Uncommitted})
 	require.Contains(t, why.Answer, "299 records are unread")
-	require.Equal(t, listedGroup{ListedGroup: listed.ListedGroup, Lag: lag, Uncommitted: uncommitted, LagPartial: true}, listed)
-	require.Contains(t, described, "The total lag is partial: it leaves out "+count(int(uncommitted), "record")+" in 2 partitions without")
+	require.Equal(t, admincmd.ListedGroup{ListedGroup: listed.ListedGroup, Lag: lag, Uncommitted: uncommitted, LagPartial: true}, listed)
+	require.Contains(t, described, "The total lag is partial: it leaves out "+cli.Count(int(uncommitted), "record")+" in 2 partitions without")
 
 	member.Close()
 	deleted := kadm.Offsets{}
@@ -65,5 +67,5 @@ func TestGroupTotalsMatchWhatTheConsumerStillReads(t *testing.T) {
 	defer admin.Close()
 	_, err = kadm.NewClient(admin.Client).DeleteRecords(ctx, deleted)
 	require.NoError(t, err)
-	require.EqualValues(t, 289, decodeOutput[whyView](t, node, "group", "why", "billing").Unread, "deleted records are not unread")
+	require.EqualValues(t, 289, decodeOutput[admincmd.WhyView](t, node, "group", "why", "billing").Unread, "deleted records are not unread")
 }

@@ -12,6 +12,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/cmd/cordwood/internal/clitest"
 	"cordwood/cmd/cordwood/internal/kafkascript"
 	"cordwood/transport/client/clienttest"
 )
@@ -29,7 +31,7 @@ func invoke(t *testing.T, in, line string) result {
 
 func TestScriptNamesAloneChangeTheProgram(t *testing.T) {
 	assert.Equal(t, cordwood(t, "", "", "--help"), invoke(t, "", "/usr/bin/kafka --help"))
-	assert.Equal(t, result{out: "cordwood " + buildVersion() + "\n"}, invoke(t, "", "/opt/kafka/bin/kafka-topics.sh --version"))
+	assert.Equal(t, result{out: "cordwood " + cli.BuildVersion() + "\n"}, invoke(t, "", "/opt/kafka/bin/kafka-topics.sh --version"))
 	const refusal = "kafka-features: this is Cordwood, which does not have this script: use `cordwood cluster upgrade`\n"
 	assert.Equal(t, result{code: 1, err: refusal}, invoke(t, "", "kafka-features.sh describe"))
 }
@@ -40,7 +42,7 @@ func TestScriptsRecommendCommandsThatExist(t *testing.T) {
 		commands := regexp.MustCompile("`cordwood ([^`]+)`").FindAllStringSubmatch(r.out+r.err, -1)
 		require.NotEmpty(t, commands, name)
 		for _, command := range commands {
-			cmd, rest, err := newRoot(&app{}).Find(strings.Fields(strings.ReplaceAll(strings.ReplaceAll(command[1], " N", " 1"), "BYTES", "1")))
+			cmd, rest, err := newRoot(&cli.App{}).Find(strings.Fields(strings.ReplaceAll(strings.ReplaceAll(command[1], " N", " 1"), "BYTES", "1")))
 			require.NoError(t, err, command[1])
 			cmd.InitDefaultHelpFlag()
 			require.NoError(t, cmd.ParseFlags(rest), command[1])
@@ -149,7 +151,7 @@ func TestScriptsAuthenticate(t *testing.T) {
 	secure := "security.protocol=SASL_SSL\nsasl.mechanism=SCRAM-SHA-512\n" + jaas +
 		"ssl.truststore.type=PEM\nssl.truststore.location=" + n.ca + "\n"
 	to := func(configFlag, text string) string {
-		return " --bootstrap-server " + n.secure + " " + configFlag + " " + fileWith(t, "client.properties", []byte(text))
+		return " --bootstrap-server " + n.secure + " " + configFlag + " " + clitest.FileWith(t, "client.properties", []byte(text))
 	}
 	invoke(t, "a\n", "kafka-console-producer --topic t"+to("--producer.config", secure)).succeeded(t)
 	assert.Equal(t, "a\n",

@@ -13,6 +13,8 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/cmd/cordwood/internal/servercmd"
 	"cordwood/logstore/vfs"
 	"cordwood/transport/client/clienttest"
 )
@@ -51,16 +53,16 @@ func TestHealthLocalReadsTheConfigurationOfServe(t *testing.T) {
 			t.Errorf("%+v", r)
 		}
 	}
-	ask(exitDone, "HEALTHY")
+	ask(cli.ExitDone, "HEALTHY")
 	status, body = 503, `{"apiVersion":"v1","ready":false,"checks":[`+
 		`{"name":"unfenced","ok":false,"detail":"the controller has fenced this node"}]}`
-	ask(exitUnhealthy, "the controller has fenced this node")
+	ask(cli.ExitUnhealthy, "the controller has fenced this node")
 	status, body = 404, "404 page not found"
-	ask(exitUnhealthy, "but is not a Cordwood node")
+	ask(cli.ExitUnhealthy, "but is not a Cordwood node")
 	t.Setenv("CORDWOOD_HTTP_BIND", "127.0.0.1:1")
-	ask(exitUnhealthy, "connection refused")
+	ask(cli.ExitUnhealthy, "connection refused")
 	t.Setenv("CORDWOOD_HTTP_BIND", "nonsense")
-	if r := cordwood(t, "", "", "health", "--local", "--config", file); r.code != exitConfig {
+	if r := cordwood(t, "", "", "health", "--local", "--config", file); r.code != cli.ExitConfig {
 		t.Errorf("%+v", r)
 	}
 }
@@ -77,27 +79,27 @@ func TestResetDeletesOnlyUnusedDataDirectories(t *testing.T) {
 		}
 	}
 	put("precious/file", "x")
-	if r := cordwood(t, "", "", "node", "reset", "--data", dir, "--yes"); r.code != exitRefused ||
+	if r := cordwood(t, "", "", "node", "reset", "--data", dir, "--yes"); r.code != cli.ExitRefused ||
 		!strings.Contains(r.err, "not a node's data directory") {
 		t.Errorf("%+v", r)
 	}
-	if r := cordwood(t, "", "", "node", "reset", "--data", filepath.Join(dir, "none"), "--yes"); r.code != exitNotFound {
+	if r := cordwood(t, "", "", "node", "reset", "--data", filepath.Join(dir, "none"), "--yes"); r.code != cli.ExitNotFound {
 		t.Errorf("%+v", r)
 	}
 	put("meta.properties", "version=1\nnode.id=2\ncluster.id=5L6g3nShT-eMCtK--X86sw\n")
 	put("orders-0/00000000000000000000.log", "x")
-	if r := cordwood(t, "", "", "node", "reset", "--data", dir); r.code != exitUsage ||
+	if r := cordwood(t, "", "", "node", "reset", "--data", dir); r.code != cli.ExitUsage ||
 		!strings.Contains(r.err, "the data of node 2 of cluster 5L6g3nShT-eMCtK--X86sw") {
 		t.Errorf("%+v", r)
 	}
-	if r := cordwood(t, "", "", "node", "reset", "--data", dir, "-o", "help"); r.code != exitUsage {
+	if r := cordwood(t, "", "", "node", "reset", "--data", dir, "-o", "help"); r.code != cli.ExitUsage {
 		t.Errorf("asking for help deletes: %+v", r)
 	}
-	lock, err := vfs.OS{}.Lock(filepath.Join(dir, lockFile))
+	lock, err := vfs.OS{}.Lock(filepath.Join(dir, servercmd.LockFile))
 	if err != nil {
 		t.Fatal(err)
 	}
-	if r := cordwood(t, "", "", "node", "reset", "--data", dir, "--yes"); r.code != exitRefused ||
+	if r := cordwood(t, "", "", "node", "reset", "--data", dir, "--yes"); r.code != cli.ExitRefused ||
 		!strings.Contains(r.err, "in use by a running node") {
 		t.Errorf("%+v", r)
 	}
@@ -105,12 +107,12 @@ func TestResetDeletesOnlyUnusedDataDirectories(t *testing.T) {
 		t.Error("a refused reset deleted something")
 	}
 	lock.Close()
-	if r := cordwood(t, "", "", "node", "reset", "--data", dir, "--yes"); r.code != exitDone ||
+	if r := cordwood(t, "", "", "node", "reset", "--data", dir, "--yes"); r.code != cli.ExitDone ||
 		!strings.Contains(r.out, "deleted the data of node 2") {
 		t.Errorf("%+v", r)
 	}
 	left, err := os.ReadDir(dir)
-	if err != nil || slices.ContainsFunc(left, func(e os.DirEntry) bool { return e.Name() != lockFile }) {
+	if err != nil || slices.ContainsFunc(left, func(e os.DirEntry) bool { return e.Name() != servercmd.LockFile }) {
 		t.Errorf("left: %v %v", left, err)
 	}
 }
@@ -119,7 +121,7 @@ func TestProduceStopsWhenTheAckedFileFails(t *testing.T) {
 	f := clienttest.Start(t, "127.0.0.1:0")
 	f.Topic("t", 1)
 	if r := cordwood(t, f.Addr, "", "produce", "t", "--count", "5", "--acked",
-		filepath.Join(t.TempDir(), "none", "acked")); r.code == exitDone || !strings.Contains(r.err, "--acked") {
+		filepath.Join(t.TempDir(), "none", "acked")); r.code == cli.ExitDone || !strings.Contains(r.err, "--acked") {
 		t.Errorf("%+v", r)
 	}
 	if _, err := os.Stat("/dev/full"); err != nil {
@@ -127,7 +129,7 @@ func TestProduceStopsWhenTheAckedFileFails(t *testing.T) {
 		return
 	}
 	r := cordwood(t, f.Addr, "", "produce", "t", "--count", "100000000", "--rate", "1000/s", "--acked", "/dev/full")
-	if r.code != exitOther || !strings.Contains(r.err, "no space left") {
+	if r.code != cli.ExitOther || !strings.Contains(r.err, "no space left") {
 		t.Errorf("%+v", r)
 	}
 }
@@ -146,7 +148,7 @@ func TestWatchRepeatsAndAppendsJSONLines(t *testing.T) {
 	})
 	r := cordwoodCtx(ctx, f.Addr, "", "node", "list", "-o", "json", "--watch=100ms")
 	lines := strings.Split(strings.TrimSpace(r.out), "\n")
-	if r.code != exitInterrupted || len(lines) < 2 {
+	if r.code != cli.ExitInterrupted || len(lines) < 2 {
 		t.Fatalf("%+v", r)
 	}
 	for _, l := range lines {

@@ -14,6 +14,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/cmd/cordwood/internal/servercmd"
 	"cordwood/logstore/record"
 )
 
@@ -57,7 +59,7 @@ func bytesOf(t *testing.T, s *string) string {
 }
 
 func expectationOf(t *testing.T, internal bool, line string) expected {
-	var r loggedRecord
+	var r servercmd.LoggedRecord
 	d := json.NewDecoder(strings.NewReader(line))
 	d.DisallowUnknownFields()
 	require.NoError(t, d.Decode(&r))
@@ -227,7 +229,7 @@ func TestLogCheckNamesTheFirstBadByte(t *testing.T) {
 			c.damage(t, files)
 			for _, where := range []string{dir, filepath.Dir(dir)} {
 				code, out, errOut := command(t, "log", "check", where, "-o", "json")
-				var v checkView
+				var v servercmd.CheckView
 				require.NoError(t, json.Unmarshal([]byte(out), &v), errOut)
 				require.Len(t, v.Segments, 2)
 				if c.bad < 0 {
@@ -236,7 +238,7 @@ func TestLogCheckNamesTheFirstBadByte(t *testing.T) {
 					require.EqualValues(t, 60, v.Segments[1].EndOffset)
 					continue
 				}
-				require.Equal(t, exitOther, code)
+				require.Equal(t, cli.ExitOther, code)
 				require.Equal(t, 1, v.Bad)
 				for _, s := range v.Segments {
 					if s.FirstBadByte != nil {
@@ -246,7 +248,7 @@ func TestLogCheckNamesTheFirstBadByte(t *testing.T) {
 					}
 				}
 				code, out, _ = command(t, "log", "check", where)
-				require.Equal(t, exitOther, code)
+				require.Equal(t, cli.ExitOther, code)
 				require.Contains(t, out, fmt.Sprintf("%d: ", c.bad))
 			}
 		})
@@ -272,7 +274,7 @@ func TestLogDumpStopsAtTheFirstBadByte(t *testing.T) {
 	require.NoError(t, err)
 	require.NoError(t, os.WriteFile(files[0], b[:len(b)-5], 0o644))
 	code, out, errOut := command(t, "log", "dump", files[0])
-	require.Equal(t, exitOther, code)
+	require.Equal(t, cli.ExitOther, code)
 	require.Equal(t, 2, strings.Count(out, "\n"), "what is good comes first")
 	require.Contains(t, errOut, fmt.Sprintf("byte %d is the first bad one", 2*len(b)/3))
 }
@@ -284,11 +286,11 @@ func TestLogCommandsNameMissingFiles(t *testing.T) {
 			filepath.Join(empty, "no")},
 	} {
 		code, _, errOut := command(t, args...)
-		require.Equal(t, exitNotFound, code, errOut)
+		require.Equal(t, cli.ExitNotFound, code, errOut)
 		require.Contains(t, errOut, empty)
 	}
 	code, _, _ := command(t, "log", "dump")
-	require.Equal(t, exitUsage, code)
+	require.Equal(t, cli.ExitUsage, code)
 	code, _, _ = command(t, "log", "dump", empty, "-o", "yaml")
-	require.Equal(t, exitUsage, code)
+	require.Equal(t, cli.ExitUsage, code)
 }

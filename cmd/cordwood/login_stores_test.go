@@ -5,15 +5,14 @@ import (
 	"crypto/tls"
 	"crypto/x509"
 	"encoding/pem"
-	"io"
-	"log"
-	"net/http/httptest"
 	"os"
 	"testing"
 
 	"github.com/pavlo-v-chernykh/keystore-go/v4"
 	"github.com/stretchr/testify/require"
 	"software.sslmate.com/src/go-pkcs12"
+
+	"cordwood/cmd/cordwood/internal/clitest"
 )
 
 // javaStores returns the paths of a CA and a key pair in each format. The password of the stores is "store", and that of a JKS key "key".
@@ -25,7 +24,7 @@ func javaStores(t *testing.T, caFile, certFile, keyFile string) (trustJKS, trust
 	require.NoError(t, err)
 	save := func(data []byte, err error) string {
 		require.NoError(t, err)
-		return fileWith(t, "store", data)
+		return clitest.FileWith(t, "store", data)
 	}
 	saveJKS := func(s keystore.KeyStore) string {
 		var out bytes.Buffer
@@ -49,29 +48,4 @@ func firstCertificate(t *testing.T, file string) *x509.Certificate {
 	c, err := x509.ParseCertificate(block.Bytes)
 	require.NoError(t, err)
 	return c
-}
-
-func TestOnlyAnEmptyAlgorithmAcceptsAnotherHostAndNeverAnotherCA(t *testing.T) {
-	server := httptest.NewUnstartedServer(nil) // its certificate is not for the name below
-	server.Config.ErrorLog = log.New(io.Discard, "", 0)
-	server.StartTLS()
-	defer server.Close()
-	trusted := x509.NewCertPool()
-	trusted.AddCert(server.Certificate())
-	handshake := func(properties clientProperties, roots *x509.CertPool) error {
-		p := &profile{TLS: true, roots: roots}
-		require.NoError(t, properties.applyHostCheck(p))
-		cfg, err := (&app{err: io.Discard}).tlsConfig(p)
-		require.NoError(t, err)
-		cfg.ServerName = "another.invalid"
-		conn, err := tls.Dial("tcp", server.Listener.Addr().String(), cfg)
-		if err != nil {
-			return err
-		}
-		return conn.Close()
-	}
-	require.ErrorAs(t, handshake(clientProperties{}, trusted), new(x509.HostnameError))
-	require.ErrorAs(t, handshake(clientProperties{endpointIdentification: "HTTPS"}, trusted), new(x509.HostnameError))
-	require.NoError(t, handshake(clientProperties{endpointIdentification: ""}, trusted))
-	require.ErrorAs(t, handshake(clientProperties{endpointIdentification: ""}, x509.NewCertPool()), new(x509.UnknownAuthorityError))
 }

@@ -8,7 +8,6 @@ import (
 	"encoding/json"
 	"fmt"
 	"os"
-	"path/filepath"
 	"strings"
 	"testing"
 	"time"
@@ -17,26 +16,20 @@ import (
 	"github.com/go-jose/go-jose/v4/jwt"
 	"github.com/stretchr/testify/require"
 
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/cmd/cordwood/internal/clitest"
 	"cordwood/integration/harness"
 	"cordwood/transport/certs/certstest"
 )
 
 // TestMain keeps your own profile out of the tests.
 func TestMain(m *testing.M) {
-	for _, name := range []string{profileVariable, brokersVariable, userVariable, passwordVariable} {
+	for _, name := range []string{cli.ProfileVariable, cli.BrokersVariable, cli.UserVariable, cli.PasswordVariable} {
 		os.Unsetenv(name)
 	}
 	os.Setenv("XDG_CONFIG_HOME", "/nonexistent")
-	completionTimeout = 20 * time.Second
+	cli.CompletionTimeout = 20 * time.Second
 	os.Exit(m.Run())
-}
-
-// fileWith makes a file in a directory of the test.
-func fileWith(t *testing.T, name string, text []byte) string {
-	t.Helper()
-	path := filepath.Join(t.TempDir(), name)
-	require.NoError(t, os.WriteFile(path, text, 0o600))
-	return path
 }
 
 // securedNode is a node with access rules, whose first super user is admin with the password secret.
@@ -58,14 +51,14 @@ func signedToken(t *testing.T, user string) (keys, token string) {
 	token, err = jwt.Signed(signer).Claims(jwt.Claims{Subject: user, Issuer: "idp", Audience: jwt.Audience{"cordwood"},
 		Expiry: jwt.NewNumericDate(time.Now().Add(time.Hour))}).Serialize()
 	require.NoError(t, err)
-	return fileWith(t, "keys.json", set), token
+	return clitest.FileWith(t, "keys.json", set), token
 }
 
 func serveSecured(t *testing.T, mode string) *securedNode {
 	t.Helper()
 	ports, err := harness.FreePorts(3)
 	require.NoError(t, err)
-	n := &securedNode{password: fileWith(t, "password", []byte("secret\n"))}
+	n := &securedNode{password: clitest.FileWith(t, "password", []byte("secret\n"))}
 	files := certstest.New(t).Files
 	n.ca, n.cert, n.key = files.CA, files.Cert, files.Key
 	for i, address := range []*string{&n.login, &n.secure, &n.mutual} {
@@ -73,15 +66,16 @@ func serveSecured(t *testing.T, mode string) *securedNode {
 	}
 	pair := fmt.Sprintf("cert_file: %q, key_file: %q", n.cert, n.key)
 	keys, token := signedToken(t, "admin")
-	n.token = fileWith(t, "token", []byte(token))
+	n.token = clitest.FileWith(t, "token", []byte(token))
 	n.open, _ = serveNode(t, fmt.Sprintf("cluster: { secret_file: %q }\n"+
 		"access: { mode: %q, first_user_file: %q, tokens: { keys: %q, issuer: idp, "+
-		"audience: cordwood } }", fileWith(t, "cluster", []byte("shared")), mode, fileWith(t, "first", []byte("admin:secret")), keys),
+		"audience: cordwood } }", clitest.FileWith(t, "cluster", []byte("shared")), mode, clitest.FileWith(t, "first", []byte("admin:secret")),
+		keys),
 		fmt.Sprintf("login: { bind: %q, advertise: %[1]q, login: { mechanisms: [SCRAM-SHA-512, SCRAM-SHA-256] } }", n.login),
 		fmt.Sprintf("secure: { bind: %q, advertise: %[1]q, tls: { %s }, login: { mechanisms: [PLAIN, SCRAM-SHA-512, OAUTHBEARER] } }", n.secure,
 			pair),
 		fmt.Sprintf("mutual: { bind: %q, advertise: %[1]q, tls: { %s, client_ca_file: %q, client_auth: required } }", n.mutual, pair, n.ca))
-	require.Eventually(t, func() bool { return n.as(t, "admin", "topic", "list").code == exitDone }, 20*time.Second, 20*time.Millisecond,
+	require.Eventually(t, func() bool { return n.as(t, "admin", "topic", "list").code == cli.ExitDone }, 20*time.Second, 20*time.Millisecond,
 		"the first user can log in")
 	return n
 }
@@ -95,42 +89,43 @@ func (n *securedNode) as(t *testing.T, user string, args ...string) result {
 func TestSaysWhyANodeAndTheCommandLineCannotTalk(t *testing.T) {
 	t.Parallel()
 	n := serveSecured(t, "enforce")
-	wrong := fileWith(t, "wrong", []byte("wrong"))
+	wrong := clitest.FileWith(t, "wrong", []byte("wrong"))
 	admin := "--user admin --password-file " + n.password
 	for _, c := range []struct {
 		to, args string
 		code     int
 		err      string
 	}{
-		{n.login, admin, exitDone, ""},
-		{n.login, admin + " --mechanism scram-sha-256", exitDone, ""},
-		{n.secure, admin + " --ca " + n.ca, exitDone, ""},
-		{n.secure, admin + " --mechanism PLAIN --ca " + n.ca, exitDone, ""},
-		{n.secure, "--mechanism OAUTHBEARER --password-file " + n.token + " --ca " + n.ca, exitDone, ""},
-		{n.secure, "--mechanism OAUTHBEARER --password-file " + n.password + " --ca " + n.ca, exitUnauthorised, "wrong user name or password"},
-		{n.mutual, "--ca " + n.ca + " --cert " + n.cert + " --key " + n.key, exitDone, ""},
+		{n.login, admin, cli.ExitDone, ""},
+		{n.login, admin + " --mechanism scram-sha-256", cli.ExitDone, ""},
+		{n.secure, admin + " --ca " + n.ca, cli.ExitDone, ""},
+		{n.secure, admin + " --mechanism PLAIN --ca " + n.ca, cli.ExitDone, ""},
+		{n.secure, "--mechanism OAUTHBEARER --password-file " + n.token + " --ca " + n.ca, cli.ExitDone, ""},
+		{n.secure, "--mechanism OAUTHBEARER --password-file " + n.password + " --ca " + n.ca, cli.ExitUnauthorised,
+			"wrong user name or password"},
+		{n.mutual, "--ca " + n.ca + " --cert " + n.cert + " --key " + n.key, cli.ExitDone, ""},
 
-		{n.login, "", exitUnauthorised, "it wants a login"},
-		{n.login, "--user admin --password-file " + wrong, exitUnauthorised, "wrong user name or password"},
-		{n.login, "--user nobody --password-file " + n.password, exitUnauthorised, "wrong user name or password"},
-		{n.login, admin + " --mechanism plain", exitUnauthorised, "it supports SCRAM-SHA-512, SCRAM-SHA-256"},
-		{n.login, admin + " --tls", exitUnreachable, "it does not speak TLS"},
-		{n.secure, "", exitUnreachable, "it wants TLS"},
-		{n.secure, admin, exitUnreachable, "it wants TLS"},
-		{n.secure, admin + " --tls", exitUnreachable, "a CA that is not trusted here"},
-		{n.secure, "--ca " + n.ca, exitUnauthorised, "it wants a login"},
-		{strings.Replace(n.secure, "localhost", "127.0.0.1", 1), admin + " --ca " + n.ca, exitUnreachable, "for another address"},
-		{n.mutual, "--ca " + n.ca, exitUnauthorised, "it wants a certificate from its clients"},
-		{n.open, admin, exitUnauthorised, "it has no logins"},
+		{n.login, "", cli.ExitUnauthorised, "it wants a login"},
+		{n.login, "--user admin --password-file " + wrong, cli.ExitUnauthorised, "wrong user name or password"},
+		{n.login, "--user nobody --password-file " + n.password, cli.ExitUnauthorised, "wrong user name or password"},
+		{n.login, admin + " --mechanism plain", cli.ExitUnauthorised, "it supports SCRAM-SHA-512, SCRAM-SHA-256"},
+		{n.login, admin + " --tls", cli.ExitUnreachable, "it does not speak TLS"},
+		{n.secure, "", cli.ExitUnreachable, "it wants TLS"},
+		{n.secure, admin, cli.ExitUnreachable, "it wants TLS"},
+		{n.secure, admin + " --tls", cli.ExitUnreachable, "a CA that is not trusted here"},
+		{n.secure, "--ca " + n.ca, cli.ExitUnauthorised, "it wants a login"},
+		{strings.Replace(n.secure, "localhost", "127.0.0.1", 1), admin + " --ca " + n.ca, cli.ExitUnreachable, "for another address"},
+		{n.mutual, "--ca " + n.ca, cli.ExitUnauthorised, "it wants a certificate from its clients"},
+		{n.open, admin, cli.ExitUnauthorised, "it has no logins"},
 
-		{n.login, "--user admin", exitUsage, "there is no password, and no terminal to ask for it"},
-		{n.login, "--password-file " + n.password, exitUsage, "--password-file needs --user"},
-		{n.login, admin + " --mechanism magic", exitUsage, "write one of SCRAM-SHA-512"},
-		{n.login, "--user admin --password-file /nonexistent", exitNotFound, "no such file"},
-		{n.login, "--key " + n.key, exitUsage, "--key needs --cert"},
-		{n.login, "--tls=false --ca " + n.ca, exitUsage, "--tls=false excludes"},
-		{n.login, "--ca " + n.key, exitConfig, "holds no certificate"},
-		{n.login, "--cert " + n.cert, exitConfig, "rather than a key"},
+		{n.login, "--user admin", cli.ExitUsage, "there is no password, and no terminal to ask for it"},
+		{n.login, "--password-file " + n.password, cli.ExitUsage, "--password-file needs --user"},
+		{n.login, admin + " --mechanism magic", cli.ExitUsage, "write one of SCRAM-SHA-512"},
+		{n.login, "--user admin --password-file /nonexistent", cli.ExitNotFound, "no such file"},
+		{n.login, "--key " + n.key, cli.ExitUsage, "--key needs --cert"},
+		{n.login, "--tls=false --ca " + n.ca, cli.ExitUsage, "--tls=false excludes"},
+		{n.login, "--ca " + n.key, cli.ExitConfig, "holds no certificate"},
+		{n.login, "--cert " + n.cert, cli.ExitConfig, "rather than a key"},
 	} {
 		// A slow node may cause a note about retries, so only an exit long before --timeout shows that a mismatch is not retried.
 		ctx, cancel := context.WithTimeout(t.Context(), 2*time.Minute)
@@ -152,46 +147,46 @@ func TestUsersAndACLsAreManagedInWords(t *testing.T) {
 		require.Equal(t, code, r.code, "%s: %s", args, r.err)
 		return r
 	}
-	do(exitDone, "user", "add", "alice", "--new-password-file", n.password)
-	require.Contains(t, do(exitExists, "user", "add", "alice", "--new-password-file", n.password).err, "user alice exists")
-	golden(t, "user-list.txt", do(exitDone, "user", "list").out)
-	golden(t, "user-list.json", do(exitDone, "user", "list", "-o", "json").out)
+	do(cli.ExitDone, "user", "add", "alice", "--new-password-file", n.password)
+	require.Contains(t, do(cli.ExitExists, "user", "add", "alice", "--new-password-file", n.password).err, "user alice exists")
+	clitest.Golden(t, "user-list.txt", do(cli.ExitDone, "user", "list").out)
+	clitest.Golden(t, "user-list.json", do(cli.ExitDone, "user", "list", "-o", "json").out)
 
 	r := n.as(t, "alice", "user", "list")
-	require.Equal(t, exitUnauthorised, r.code, r.err)
+	require.Equal(t, cli.ExitUnauthorised, r.code, r.err)
 	require.Contains(t, r.err, "a super user grants it with cordwood acl add --user alice --operation describe --cluster")
-	require.Equal(t, "cordwood acl add --user alice --operation describe --cluster\n", do(exitDone, "acl", "suggest").out)
-	golden(t, "acl-why-no.txt", do(exitDone, "acl", "why", "alice", "write", "payments").out)
-	do(exitDone, "acl", "add", "--user", "alice", "--operation", "read,write", "--topic", "pay*")
-	do(exitDone, "acl", "add", "--user", "shop", "--user", "*", "--producer", "--topic", "orders", "--host", "10.0.0.1")
-	do(exitDone, "acl", "add", "--user", "alice", "--deny", "--operation", "delete", "--topic", "*")
-	golden(t, "acl-add.txt", do(exitDone, "acl", "add", "--user", "alice", "--consumer", "--topic", "orders", "--group", "g").out)
-	golden(t, "acl-list.txt", do(exitDone, "acl", "list").out)
-	golden(t, "acl-list.name", do(exitDone, "acl", "list", "-o", "name").out)
-	golden(t, "acl-list.json", do(exitDone, "acl", "list", "--topic", "payments", "-o", "json").out)
-	golden(t, "acl-why.txt", do(exitDone, "acl", "why", "alice", "write", "payments").out)
-	golden(t, "acl-why.json", do(exitDone, "acl", "why", "alice", "delete", "topic", "payments", "-o", "json").out)
-	require.Contains(t, do(exitDone, "acl", "why", "admin", "alter", "cluster").out, "YES  admin is a super user")
+	require.Equal(t, "cordwood acl add --user alice --operation describe --cluster\n", do(cli.ExitDone, "acl", "suggest").out)
+	clitest.Golden(t, "acl-why-no.txt", do(cli.ExitDone, "acl", "why", "alice", "write", "payments").out)
+	do(cli.ExitDone, "acl", "add", "--user", "alice", "--operation", "read,write", "--topic", "pay*")
+	do(cli.ExitDone, "acl", "add", "--user", "shop", "--user", "*", "--producer", "--topic", "orders", "--host", "10.0.0.1")
+	do(cli.ExitDone, "acl", "add", "--user", "alice", "--deny", "--operation", "delete", "--topic", "*")
+	clitest.Golden(t, "acl-add.txt", do(cli.ExitDone, "acl", "add", "--user", "alice", "--consumer", "--topic", "orders", "--group", "g").out)
+	clitest.Golden(t, "acl-list.txt", do(cli.ExitDone, "acl", "list").out)
+	clitest.Golden(t, "acl-list.name", do(cli.ExitDone, "acl", "list", "-o", "name").out)
+	clitest.Golden(t, "acl-list.json", do(cli.ExitDone, "acl", "list", "--topic", "payments", "-o", "json").out)
+	clitest.Golden(t, "acl-why.txt", do(cli.ExitDone, "acl", "why", "alice", "write", "payments").out)
+	clitest.Golden(t, "acl-why.json", do(cli.ExitDone, "acl", "why", "alice", "delete", "topic", "payments", "-o", "json").out)
+	require.Contains(t, do(cli.ExitDone, "acl", "why", "admin", "alter", "cluster").out, "YES  admin is a super user")
 
-	require.Contains(t, do(exitUsage, "acl", "remove", "--user", "alice", "--group", "g").err, "allows User:alice read on group g")
-	do(exitDone, "acl", "remove", "--user", "alice", "--group", "g", "--yes")
-	do(exitNotFound, "acl", "remove", "--user", "alice", "--group", "g", "--yes")
-	do(exitDone, "acl", "remove", "--user", "alice", "--yes")
-	require.NotContains(t, do(exitDone, "acl", "list").out, "alice")
+	require.Contains(t, do(cli.ExitUsage, "acl", "remove", "--user", "alice", "--group", "g").err, "allows User:alice read on group g")
+	do(cli.ExitDone, "acl", "remove", "--user", "alice", "--group", "g", "--yes")
+	do(cli.ExitNotFound, "acl", "remove", "--user", "alice", "--group", "g", "--yes")
+	do(cli.ExitDone, "acl", "remove", "--user", "alice", "--yes")
+	require.NotContains(t, do(cli.ExitDone, "acl", "list").out, "alice")
 
-	other := fileWith(t, "other", []byte("other"))
-	do(exitDone, "user", "password", "alice", "--new-password-file", other)
-	do(exitNotFound, "user", "password", "bob", "--new-password-file", other)
-	require.Equal(t, exitUnauthorised, n.as(t, "alice", "topic", "list").code, "the old password")
-	do(exitDone, "user", "password", "alice", "--new-password-file", n.password)
-	require.Equal(t, exitDone, n.as(t, "alice", "topic", "list").code)
+	other := clitest.FileWith(t, "other", []byte("other"))
+	do(cli.ExitDone, "user", "password", "alice", "--new-password-file", other)
+	do(cli.ExitNotFound, "user", "password", "bob", "--new-password-file", other)
+	require.Equal(t, cli.ExitUnauthorised, n.as(t, "alice", "topic", "list").code, "the old password")
+	do(cli.ExitDone, "user", "password", "alice", "--new-password-file", n.password)
+	require.Equal(t, cli.ExitDone, n.as(t, "alice", "topic", "list").code)
 
-	require.Contains(t, do(exitRefused, "user", "remove", "admin", "--yes").err, "make another user a super user first")
-	do(exitDone, "user", "super", "alice")
-	do(exitDone, "user", "super", "alice", "--revoke")
-	do(exitDone, "user", "remove", "alice", "--yes")
-	do(exitNotFound, "user", "remove", "alice", "--yes")
-	require.Equal(t, exitUnauthorised, n.as(t, "alice", "topic", "list").code)
+	require.Contains(t, do(cli.ExitRefused, "user", "remove", "admin", "--yes").err, "make another user a super user first")
+	do(cli.ExitDone, "user", "super", "alice")
+	do(cli.ExitDone, "user", "super", "alice", "--revoke")
+	do(cli.ExitDone, "user", "remove", "alice", "--yes")
+	do(cli.ExitNotFound, "user", "remove", "alice", "--yes")
+	require.Equal(t, cli.ExitUnauthorised, n.as(t, "alice", "topic", "list").code)
 }
 
 func TestRuleFlagsMustBeComplete(t *testing.T) {
@@ -217,7 +212,7 @@ func TestRuleFlagsMustBeComplete(t *testing.T) {
 		"user add alice":                                       "give --new-password-file",
 	} {
 		r := cordwood(t, "127.0.0.1:1", "", append(strings.Fields(args), "--timeout", "200ms")...)
-		require.Equal(t, exitUsage, r.code, "%s: %s", args, r.err)
+		require.Equal(t, cli.ExitUsage, r.code, "%s: %s", args, r.err)
 		require.Contains(t, r.err, want, args)
 	}
 }

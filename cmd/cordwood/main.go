@@ -7,10 +7,18 @@ import (
 	"os/signal"
 	"syscall"
 
+	"cordwood/cmd/cordwood/internal/cli"
 	"cordwood/cmd/cordwood/internal/kafkascript"
+	"cordwood/cmd/cordwood/internal/recordcmd"
 )
 
-func main() { os.Exit(runMain()) }
+// version is set by -ldflags "-X main.version=v0.x.y+<commit>".
+var version string
+
+func main() {
+	cli.LinkedVersion = version
+	os.Exit(runMain())
+}
 
 // runMain cancels the command's context on SIGINT or SIGTERM; a second signal kills the process.
 func runMain() int {
@@ -26,27 +34,19 @@ func runMain() int {
 // runAs acts as one of Kafka's scripts if the program has its name, and as cordwood under any other name.
 func runAs(ctx context.Context, program string, args []string, in io.Reader, out, errOut io.Writer) int {
 	if name, found := kafkascript.Lookup(program); found {
-		a := &app{in: in, out: out, err: errOut}
-		return a.runScript(ctx, name, args)
+		a := &cli.App{In: in, Out: out, Err: errOut}
+		return recordcmd.RunScript(ctx, a, name, args)
 	}
 	return run(ctx, args, in, out, errOut)
 }
 
-// cancelOnHangup returns a context that SIGHUP cancels, except under nohup: subscribing to an ignored signal would enable it again.
-func cancelOnHangup(ctx context.Context) (context.Context, context.CancelFunc) {
-	if signal.Ignored(syscall.SIGHUP) {
-		return context.WithCancel(ctx)
-	}
-	return signal.NotifyContext(ctx, syscall.SIGHUP)
-}
-
 // run executes one command line and returns its exit code.
 func run(ctx context.Context, args []string, in io.Reader, out, errOut io.Writer) int {
-	a := &app{in: in, out: out, err: errOut, environ: os.Environ()}
+	a := &cli.App{In: in, Out: out, Err: errOut, Environ: os.Environ()}
 	root := newRoot(a)
 	root.SetArgs(args)
 	root.SetIn(in)
 	root.SetOut(out)
 	root.SetErr(errOut)
-	return a.report(root.ExecuteContext(ctx), ctx.Err() != nil)
+	return a.Report(root.ExecuteContext(ctx), ctx.Err() != nil)
 }

@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"cordwood/cmd/cordwood/internal/cli"
 	"cordwood/configs"
 	"cordwood/fsm/metadata"
 )
@@ -37,7 +38,7 @@ type vocabulary struct {
 }
 
 func newVocabulary() *vocabulary {
-	v := &vocabulary{newRoot(&app{}), map[string]bool{}, map[string]bool{metadata.NodeDrain: true}}
+	v := &vocabulary{newRoot(&cli.App{}), map[string]bool{}, map[string]bool{metadata.NodeDrain: true}}
 	var walk func(*cobra.Command)
 	walk = func(c *cobra.Command) {
 		c.InitDefaultHelpFlag()

@@ -8,6 +8,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/cmd/cordwood/internal/clitest"
 	"cordwood/fsm/metadata"
 	"cordwood/transport/client/clienttest"
 	"cordwood/transport/dialect"
@@ -50,7 +52,7 @@ func TestMirrorStatus(t *testing.T) {
 				Problems: []string{"cannot create\ttopic\nmirror fake:\x1b[2J"}},
 			Topics: map[string]*metadata.MirrorTopic{
 				"clicks": {Source: "web.clicks", Partitions: partitions{{}}},
-				"orders": {Source: "orders", Partitions: slices.Repeat(partitions{overtaken}, detailsShown+1)},
+				"orders": {Source: "orders", Partitions: slices.Repeat(partitions{overtaken}, cli.DetailsShown+1)},
 				"users":  {Source: "users", Promoted: true, Partitions: partitions{{MirrorProgress: metadata.MirrorProgress{Stranded: 3}}}},
 			}})
 	for file, args := range map[string]string{
@@ -58,14 +60,14 @@ func TestMirrorStatus(t *testing.T) {
 	} {
 		r := cordwood(t, at, "", strings.Fields("mirror status "+args)...)
 		require.Zero(t, r.code, r.err)
-		golden(t, file, r.out)
+		clitest.Golden(t, file, r.out)
 	}
 	require.Equal(t, "first\nnew\nold\n", cordwood(t, at, "", "mirror", "status", "-o", "name").out)
 
 	r := cordwood(t, at, "", "mirror", "status", "none")
-	require.Equal(t, exitNotFound, r.code)
+	require.Equal(t, cli.ExitNotFound, r.code)
 	require.Contains(t, r.err, `there is no mirror "none"`)
 	r = cordwood(t, controllerWithMirrors(t), "", "mirror", "status")
-	require.Equal(t, exitRefused, r.code)
+	require.Equal(t, cli.ExitRefused, r.code)
 	require.Contains(t, r.err, "metadata level 11")
 }

@@ -8,6 +8,9 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/cmd/cordwood/internal/admincmd"
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/cmd/cordwood/internal/clitest"
 	"cordwood/fsm/metadata"
 	"cordwood/transport/client/clienttest"
 	"cordwood/transport/dialect"
@@ -63,14 +66,14 @@ func draining(t *testing.T, alone bool) (f *clienttest.Fake, given *[]string) {
 func TestDrainWaitsUntilNodeMayBeStopped(t *testing.T) {
 	f, given := draining(t, false)
 	r := cordwood(t, f.Addr, "", "node", "drain", "1", "--dry-run")
-	require.Equal(t, exitDone, r.code, r.err)
-	golden(t, "node-drain-dry-run.txt", r.out)
+	require.Equal(t, cli.ExitDone, r.code, r.err)
+	clitest.Golden(t, "node-drain-dry-run.txt", r.out)
 	require.Empty(t, *given)
 	r = cordwood(t, f.Addr, "", "node", "drain", "1", "-o", "json")
-	require.Equal(t, exitDone, r.code, r.err)
-	golden(t, "node-drain.json", r.out)
+	require.Equal(t, cli.ExitDone, r.code, r.err)
+	clitest.Golden(t, "node-drain.json", r.out)
 	r = cordwood(t, f.Addr, "", "node", "drain", "1", "--cancel")
-	require.Equal(t, exitDone, r.code, r.err)
+	require.Equal(t, cli.ExitDone, r.code, r.err)
 	require.Equal(t, []string{"true", "false"}, *given)
 }
 
@@ -89,18 +92,18 @@ func TestDrainWaitsForNodeThatRestarts(t *testing.T) {
 		return resp
 	})
 	r := cordwood(t, f.Addr, "", "node", "drain", "1")
-	require.Equal(t, exitDone, r.code, r.err)
+	require.Equal(t, cli.ExitDone, r.code, r.err)
 	require.GreaterOrEqual(t, asked, 6)
 }
 
 func TestDrainNamesPartitionsThatNeedTheNode(t *testing.T) {
 	f, _ := draining(t, true)
 	r := cordwood(t, f.Addr, "", "node", "drain", "1")
-	require.Equal(t, exitPartial, r.code, r.err)
-	golden(t, "node-drain-needed.txt", r.out)
+	require.Equal(t, cli.ExitPartial, r.code, r.err)
+	clitest.Golden(t, "node-drain-needed.txt", r.out)
 	r = cordwood(t, f.Addr, "", "node", "drain", "1", "--dry-run", "-o", "json")
-	require.Equal(t, exitPartial, r.code, r.err)
-	var v drainView
+	require.Equal(t, cli.ExitPartial, r.code, r.err)
+	var v admincmd.DrainView
 	require.NoError(t, json.Unmarshal([]byte(r.out), &v))
 	require.Len(t, v.Leads, 1)
 	require.False(t, v.MayStop)
@@ -108,7 +111,8 @@ func TestDrainNamesPartitionsThatNeedTheNode(t *testing.T) {
 
 func TestDrainRejectsNodesThatLeadNothing(t *testing.T) {
 	f := clienttest.ThreeNodes(t)
-	for args, code := range map[string]int{"3": exitRefused, "7": exitNotFound, "x": exitUsage, "1 --cancel --dry-run": exitUsage} {
+	for args, code := range map[string]int{"3": cli.ExitRefused, "7": cli.ExitNotFound, "x": cli.ExitUsage,
+		"1 --cancel --dry-run": cli.ExitUsage} {
 		r := cordwood(t, f.Addr, "", append([]string{"node", "drain"}, strings.Fields(args)...)...)
 		require.Equal(t, code, r.code, "%s: %s", args, r.err)
 	}

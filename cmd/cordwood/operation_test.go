@@ -7,6 +7,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/cmd/cordwood/internal/clitest"
 	"cordwood/fsm/metadata"
 	"cordwood/transport/client/clienttest"
 	"cordwood/transport/dialect"
@@ -44,7 +46,7 @@ func TestDecommissionDryRunShowsThePlan(t *testing.T) {
 	})
 	r := cordwood(t, f.Addr, "", "node", "decommission", "1", "--dry-run", "-o", "wide")
 	require.Zero(t, r.code, r.err)
-	golden(t, "node-decommission.txt", r.out)
+	clitest.Golden(t, "node-decommission.txt", r.out)
 	require.Equal(t, dialect.OperationRequest{
 		Action: dialect.OperationBegin, Kind: metadata.OperationDecommission, Node: 1, Rate: 32 << 20, DryRun: true,
 	}, <-got)
@@ -53,7 +55,7 @@ func TestDecommissionDryRunShowsThePlan(t *testing.T) {
 func TestBalanceOnAnEarlierReleaseIsRefused(t *testing.T) {
 	f, _ := operating(t, nil)
 	r := cordwood(t, f.Addr, "", "cluster", "balance")
-	require.Equal(t, exitRefused, r.code)
+	require.Equal(t, cli.ExitRefused, r.code)
 	require.Contains(t, r.err, "metadata level 10")
 }
 
@@ -70,7 +72,7 @@ func TestOperationFlagsAreCheckedBeforeAnyRequest(t *testing.T) {
 		"node decommission one --yes":            "is not a node id",
 	} {
 		r := cordwood(t, f.Addr, "", strings.Fields(args)...)
-		require.Equal(t, exitUsage, r.code, args)
+		require.Equal(t, cli.ExitUsage, r.code, args)
 		require.Contains(t, r.err, want, args)
 	}
 	require.Empty(t, got)

@@ -8,6 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/cmd/cordwood/internal/clitest"
 	"cordwood/fsm/metadata"
 	"cordwood/transport/client/clienttest"
 	"cordwood/transport/dialect"
@@ -34,14 +36,14 @@ func TestMoveShowsProgress(t *testing.T) {
 		return resp
 	})
 	r := cordwood(t, f.Addr, "", "partition", "move", "orders/1", "--to", "1,2,n4", "--force", "-o", "json")
-	golden(t, "partition-move.json", r.out)
+	clitest.Golden(t, "partition-move.json", r.out)
 	p := asked.Topics[0].Partitions[0]
 	forced := false
 	asked.UnknownTags.Each(func(key uint32, body []byte) { forced = key == dialect.TagForced })
 	if r.code != 0 || p.Partition != 1 || !slices.Equal(p.Replicas, []int32{1, 2, 4}) || !forced {
 		t.Errorf("%+v, asked %+v", r, p)
 	}
-	if r := cordwood(t, f.Addr, "", "partition", "move", "orders/0", "--cancel"); r.code != exitNotFound ||
+	if r := cordwood(t, f.Addr, "", "partition", "move", "orders/0", "--cancel"); r.code != cli.ExitNotFound ||
 		!strings.Contains(r.err, "[NO_REASSIGNMENT_IN_PROGRESS]") {
 		t.Error(r)
 	}
@@ -49,7 +51,7 @@ func TestMoveShowsProgress(t *testing.T) {
 		t.Errorf("a cancel names replicas %v", p.Replicas)
 	}
 	for _, args := range []string{"orders", "orders/x --to 1", "orders/0 --to 1,1", "orders/0 --to 1 --cancel"} {
-		if r := cordwood(t, f.Addr, "", append([]string{"partition", "move"}, strings.Fields(args)...)...); r.code != exitUsage {
+		if r := cordwood(t, f.Addr, "", append([]string{"partition", "move"}, strings.Fields(args)...)...); r.code != cli.ExitUsage {
 			t.Errorf("%s: %+v", args, r)
 		}
 	}
@@ -91,13 +93,13 @@ func TestUncleanElectionPromptsForTheNumberOfLostRecords(t *testing.T) {
 		code int
 		says string
 	}{
-		{"orders/1 --unclean", exitUsage,
+		{"orders/1 --unclean", cli.ExitUsage,
 			"node 1 would lead with a log that ends at 9; at least 3 records that were acknowledged will be lost, " +
 				"and everything that only the replicas on nodes 3,2,4 hold"},
-		{"orders/1 --unclean --accept-loss 2", exitRefused, "--accept-loss says 2"},
-		{"orders/1 --unclean --to 3 --accept-loss 3", exitRefused, "no candidate replica responds"},
-		{"orders/1 --accept-loss 3", exitUsage, "belongs to --unclean"},
-		{"orders/1 --to x", exitUsage, "not a node id"},
+		{"orders/1 --unclean --accept-loss 2", cli.ExitRefused, "--accept-loss says 2"},
+		{"orders/1 --unclean --to 3 --accept-loss 3", cli.ExitRefused, "no candidate replica responds"},
+		{"orders/1 --accept-loss 3", cli.ExitUsage, "belongs to --unclean"},
+		{"orders/1 --to x", cli.ExitUsage, "not a node id"},
 	} {
 		r := cordwood(t, f.Addr, "", append([]string{"partition", "elect"}, strings.Fields(c.args)...)...)
 		if r.code != c.code || !strings.Contains(r.err, c.says) {
@@ -130,11 +132,11 @@ func TestHistoryIsShownOldestFirst(t *testing.T) {
 		return resp
 	})
 	r := cordwood(t, f.Addr, "", "partition", "history", "orders/1")
-	golden(t, "partition-history.txt", r.out)
+	clitest.Golden(t, "partition-history.txt", r.out)
 	if r.code != 0 {
 		t.Error(r)
 	}
-	if r := cordwood(t, f.Addr, "", "partition", "history", "orders/2"); r.code != exitNotFound {
+	if r := cordwood(t, f.Addr, "", "partition", "history", "orders/2"); r.code != cli.ExitNotFound {
 		t.Error(r)
 	}
 }
@@ -155,7 +157,7 @@ func TestLatencyAddsUpAllNodes(t *testing.T) {
 		return resp
 	})
 	r := cordwood(t, f.Addr, "", "topic", "latency", "orders", "-q", "-o", "wide")
-	golden(t, "topic-latency.txt", r.out)
+	clitest.Golden(t, "topic-latency.txt", r.out)
 	if r.code != 0 {
 		t.Error(r)
 	}
@@ -179,28 +181,11 @@ func TestAlterReplicationMovesEveryPartition(t *testing.T) {
 		t.Errorf("%+v, moved %v", r, moves)
 	}
 	r = cordwood(t, f.Addr, "", "topic", "alter", "orders", "--replication", "5")
-	if r.code != exitRefused || !strings.Contains(r.err, "5 requested, and 1 of 3 nodes are alive") ||
+	if r.code != cli.ExitRefused || !strings.Contains(r.err, "5 requested, and 1 of 3 nodes are alive") ||
 		!strings.Contains(r.err, "[INVALID_REPLICATION_FACTOR]") {
 		t.Error(r)
 	}
-	if r := cordwood(t, f.Addr, "", "topic", "alter", "orders", "--replication", "2", "--acks", "isr"); r.code != exitUsage {
+	if r := cordwood(t, f.Addr, "", "topic", "alter", "orders", "--replication", "2", "--acks", "isr"); r.code != cli.ExitUsage {
 		t.Error(r)
-	}
-}
-
-func TestMoveDoesNotShowThePreviousTargetOfARedirect(t *testing.T) {
-	v := moveView{Status: "moving", Target: []int32{1, 2, 4}}
-	for _, c := range []struct {
-		o    moveOptions
-		want bool
-	}{
-		{moveOptions{to: []int32{1, 2, 5}}, true},
-		{moveOptions{cancel: true}, true},
-		{moveOptions{to: []int32{1, 2, 4}}, false},
-		{moveOptions{}, false},
-	} {
-		if got := v.predates(&c.o); got != c.want {
-			t.Errorf("%+v: predates is %v, want %v", c.o, got, c.want)
-		}
 	}
 }

@@ -6,6 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/cmd/cordwood/internal/clitest"
 	"cordwood/fsm/access"
 	"cordwood/transport/client/clienttest"
 )
@@ -66,14 +68,14 @@ func TestQuotasAreSetListedAndRemoved(t *testing.T) {
 	do := func(args ...string) string {
 		t.Helper()
 		r := cordwood(t, f.Addr, "", append([]string{"quota"}, args...)...)
-		require.Equal(t, exitDone, r.code, r.err)
+		require.Equal(t, cli.ExitDone, r.code, r.err)
 		return r.out
 	}
-	golden(t, "quota-set.txt", do("set", "--user", "alice", "--write-rate", "10MiB/s", "--read-rate", "1500", "--request-time", "50%"))
+	clitest.Golden(t, "quota-set.txt", do("set", "--user", "alice", "--write-rate", "10MiB/s", "--read-rate", "1500", "--request-time", "50%"))
 	do("set", "--user", "*", "--client-id", "app", "--mutation-rate", "2.5")
 	do("set", "--ip", "10.0.0.1", "--connection-rate", "20")
-	golden(t, "quota-list.txt", do("list"))
-	golden(t, "quota-list.json", do("list", "-o", "json"))
+	clitest.Golden(t, "quota-list.txt", do("list"))
+	clitest.Golden(t, "quota-list.json", do("list", "-o", "json"))
 	require.NotContains(t, do("remove", "--user", "alice", "write-rate"), "10MiB")
 	require.NotContains(t, do("remove", "--user", "alice"), "alice")
 	require.NotContains(t, do("remove", "--ip", "10.0.0.1"), "10.0.0.1")

@@ -11,6 +11,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/cmd/cordwood/internal/admincmd"
+	"cordwood/cmd/cordwood/internal/cli"
 	"cordwood/transport/client/clienttest"
 )
 
@@ -104,30 +106,30 @@ func testDeleteRecords(t *testing.T, node string) {
 		require.Equal(t, code, r.code, "%s: %s", line, r.err)
 		return r
 	}
-	left := func(partition string) string { return run(exitDone, "consume old -e -f %v -p "+partition).out }
-	run(exitDone, "topic create old -p 2 -r 1 -c retention.ms=7d -c segment.bytes=64MiB")
+	left := func(partition string) string { return run(cli.ExitDone, "consume old -e -f %v -p "+partition).out }
+	run(cli.ExitDone, "topic create old -p 2 -r 1 -c retention.ms=7d -c segment.bytes=64MiB")
 	configs := decodeOutput[struct {
 		Topics []struct{ Configs map[string]string }
 	}](t, node, "topic", "describe", "old").Topics[0].Configs
 	require.Equal(t, []string{"604800000", "67108864"}, []string{configs["retention.ms"], configs["segment.bytes"]})
-	run(exitDone, "produce old -p 0")
-	run(exitDone, "produce old -p 1")
+	run(cli.ExitDone, "produce old -p 0")
+	run(cli.ExitDone, "produce old -p 1")
 
-	require.Contains(t, run(exitUsage, "topic delete-records old --before 2").err, "deleting up to 4 records of old needs --yes")
-	run(exitDone, "topic delete-records old --before end --dry-run")
-	require.Contains(t, run(exitRefused, "topic delete-records old --before 6 -y").err, "old/0 ends at offset 5")
+	require.Contains(t, run(cli.ExitUsage, "topic delete-records old --before 2").err, "deleting up to 4 records of old needs --yes")
+	run(cli.ExitDone, "topic delete-records old --before end --dry-run")
+	require.Contains(t, run(cli.ExitRefused, "topic delete-records old --before 6 -y").err, "old/0 ends at offset 5")
 	require.Equal(t, "01234 01234", left("0")+" "+left("1"))
-	run(exitDone, "topic delete-records old/1 --before -2 -y")
+	run(cli.ExitDone, "topic delete-records old/1 --before -2 -y")
 	require.Equal(t, "01234 34", left("0")+" "+left("1"))
-	require.Equal(t, []recordDeletion{
+	require.Equal(t, []admincmd.RecordDeletion{
 		{Topic: "old", Partition: 0, From: 0, To: 2, Status: "deleted"}, {Topic: "old", Partition: 1, From: 3, To: 3, Status: "unchanged"},
-	}, decodeOutput[recordDeletionsView](t, node, "topic", "delete-records", "old", "--before", "2", "-y").Partitions)
+	}, decodeOutput[admincmd.RecordDeletionsView](t, node, "topic", "delete-records", "old", "--before", "2", "-y").Partitions)
 
-	run(exitDone, "topic create compacted -p 1 -r 1 -c cleanup.policy=compact")
-	run(exitDone, "produce compacted -k k")
-	run(exitPartial, "topic delete-records compacted old --before end -y")
+	run(cli.ExitDone, "topic create compacted -p 1 -r 1 -c cleanup.policy=compact")
+	run(cli.ExitDone, "produce compacted -k k")
+	run(cli.ExitPartial, "topic delete-records compacted old --before end -y")
 	require.Empty(t, left("0")+left("1"))
-	require.Contains(t, run(exitRefused, "topic delete-records compacted --before end -y").err, "cleanup.policy lacks delete")
+	require.Contains(t, run(cli.ExitRefused, "topic delete-records compacted --before end -y").err, "cleanup.policy lacks delete")
 }
 
 func TestProduceParsesKeyedAndJSONLines(t *testing.T) {
@@ -145,45 +147,18 @@ func TestProduceParsesKeyedAndJSONLines(t *testing.T) {
 	}{
 		"keyed":      {flags: "-K :", in: "\ufeffa:1:2\r\n\n:\nb:", want: "1 a 3 1:2|0  0 |1 b 0 |"},
 		"nulls":      {flags: `-K \t --null-marker NULL`, in: "a\tNULL\nNULL\tb\n", want: "1 a -1 |-1  1 b|"},
-		"no-key":     {flags: "-K :", in: "a:1\n\nb\nc:3\n", code: exitPartial, want: "1 a 1 1|", err: `line 3: it has no key separator ":"`},
+		"no-key":     {flags: "-K :", in: "a:1\n\nb\nc:3\n", code: cli.ExitPartial, want: "1 a 1 1|", err: `line 3: it has no key separator ":"`},
 		"json":       {flags: "--input json", in: "{\"key\":7,\"value\":{\"a\": 1}}\n \n{\"value\":null}", want: `1 7 8 {"a": 1}|-1  -1 |`},
-		"partition":  {flags: "--input json", in: `{"value":"v","partition":1}`, code: exitUsage, err: "line 1: it is for partition 1"},
+		"partition":  {flags: "--input json", in: `{"value":"v","partition":1}`, code: cli.ExitUsage, err: "line 1: it is for partition 1"},
 		"moved":      {flags: "--input json --repartition", in: `{"value":"v","partition":1}`, want: "-1  1 v|"},
-		"utf-16":     {flags: "--input json", in: "\xff\xfe{\x00", code: exitUsage, err: "looks like UTF-16"},
-		"both":       {flags: "--input json -k k", code: exitUsage, err: "--input json and --key exclude each other"},
-		"bad-format": {flags: "--input csv", code: exitUsage, err: "write lines or json"},
+		"utf-16":     {flags: "--input json", in: "\xff\xfe{\x00", code: cli.ExitUsage, err: "looks like UTF-16"},
+		"both":       {flags: "--input json -k k", code: cli.ExitUsage, err: "--input json and --key exclude each other"},
+		"bad-format": {flags: "--input csv", code: cli.ExitUsage, err: "write lines or json"},
 	} {
 		f.Topic(name, 1)
 		r := cordwood(t, f.Addr, c.in, append([]string{"produce", name}, strings.Fields(c.flags)...)...)
 		require.Equal(t, c.code, r.code, "%s: %s", name, r.err)
 		require.Contains(t, r.err, c.err, name)
 		require.Equal(t, c.want, cordwood(t, f.Addr, "", "consume", name, "-e", "-f", "%K %k %S %v|").out, name)
-	}
-}
-
-func TestDecodeRecordNamesWhatIsWrong(t *testing.T) {
-	for line, want := range map[string]string{
-		`[{"value":"v"}]`:           "does not start with {",
-		`{`:                         "one JSON object",
-		`{"value":"v"`:              "one JSON object",
-		`{"value":"v"},`:            "something follows",
-		`{"key":"k"}`:               `"value" is missing`,
-		`{"Value":"v"}`:             `unknown field "Value"`,
-		`{"value":"a","value":"b"}`: "appears twice",
-		"{\"value\":\"\xfc\"}":      "not UTF-8",
-		`{"value":"\\ufffd\ud83d"}`: "surrogate",
-		`{"value":"base64:/w=="}`:   `add "valueEncoding"`,
-		`{"value":"hello!","valueEncoding":"base64"}`:             "illegal base64",
-		`{"value":"v","valueEncoding":"hex"}`:                     `"valueEncoding" must be`,
-		`{"value":"v","headers":{"a":"b"}}`:                       "list of pairs",
-		`{"value":"v","headers":[["a"]]}`:                         "header 1",
-		`{"value":"v","headers":[[null,"b"]]}`:                    "cannot be null",
-		`{"value":"v","headers":[],"headerEncodings":[["utf8"]]}`: "one pair for each header",
-		`{"value":"v","partition":-1}`:                            `"partition" must be`,
-		`{"value":"v","timestamp":"2026-01-01"}`:                  `"timestamp" must be`,
-		`{"value":"v","timestamp":1700000000000000}`:              `"timestamp" must be`,
-	} {
-		_, err := decodeRecord([]byte(line))
-		require.ErrorContains(t, err, want, line)
 	}
 }

@@ -1,6 +1,15 @@
 package main
 
-import "github.com/spf13/cobra"
+import (
+	"github.com/spf13/cobra"
+
+	"cordwood/cmd/cordwood/internal/admincmd"
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/cmd/cordwood/internal/copycmd"
+	"cordwood/cmd/cordwood/internal/faultcmd"
+	"cordwood/cmd/cordwood/internal/recordcmd"
+	"cordwood/cmd/cordwood/internal/servercmd"
+)
 
 const exitCodes = `Exit codes:
   0 done                     7 refused by a rule
@@ -11,7 +20,7 @@ const exitCodes = `Exit codes:
   5 already exists          21 verify: duplicates or reordering only
   6 not authorised         130 interrupted`
 
-func newRoot(a *app) *cobra.Command {
+func newRoot(a *cli.App) *cobra.Command {
 	root := &cobra.Command{
 		Use:           "cordwood",
 		Short:         "A replicated log database that speaks the Kafka protocol",
@@ -20,38 +29,39 @@ func newRoot(a *app) *cobra.Command {
 		SilenceErrors: true,
 		// So --user before a command is the SASL user, even if the command has a --user of its own.
 		TraverseChildren: true,
-		Version:          buildVersion(),
-		Args:             noSubcommand,
+		Version:          cli.BuildVersion(),
+		Args:             cli.NoSubcommand,
 		RunE:             func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	root.SetVersionTemplate("cordwood {{.Version}}\n")
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return usage(err.Error()) })
-	a.registerFlags(root.PersistentFlags())
+	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return cli.Usage(err.Error()) })
+	a.RegisterFlags(root.PersistentFlags())
 	root.AddCommand(
-		newTopicCommand(a), newPartitionCommand(a), newGroupCommand(a), newTxnCommand(a), newClusterCommand(a), newNodeCommand(a),
-		newUserCommand(a), newACLCommand(a), newQuotaCommand(a), newProfileCommand(a), newAuditCommand(a),
-		newTierCommand(a), newBackupCommand(a), newMirrorCommand(a),
-		newProduceCommand(a), newConsumeCommand(a), newVerifyCommand(a), newBenchCommand(a),
-		newServeCommand(a), newDemoCommand(a), newTortureCommand(a),
-		newConfigCommand(a), newCertCommand(a), newHealthCommand(a), newErrorsCommand(a), newVersionCommand(a), newLogCommand(a),
-		newDevCommand(a), newDevGuardCommand(a), newFaultCommand(a),
-		newDocsCommand(a),
-		newDoctorCommand(a), newDebugCommand(a),
+		admincmd.NewTopicCommand(a), admincmd.NewPartitionCommand(a), admincmd.NewGroupCommand(a), admincmd.NewTxnCommand(a),
+		admincmd.NewClusterCommand(a), admincmd.NewNodeCommand(a), admincmd.NewUserCommand(a), admincmd.NewACLCommand(a),
+		admincmd.NewQuotaCommand(a), admincmd.NewProfileCommand(a), admincmd.NewAuditCommand(a), admincmd.NewTierCommand(a),
+		admincmd.NewHealthCommand(a), admincmd.NewDoctorCommand(a), admincmd.NewDebugCommand(a),
+		recordcmd.NewProduceCommand(a), recordcmd.NewConsumeCommand(a), recordcmd.NewVerifyCommand(a),
+		copycmd.NewBackupCommand(a), copycmd.NewMirrorCommand(a),
+		servercmd.NewServeCommand(a), servercmd.NewConfigCommand(a), servercmd.NewCertCommand(a), servercmd.NewLogCommand(a),
+		faultcmd.NewBenchCommand(a), faultcmd.NewDemoCommand(a), faultcmd.NewTortureCommand(a), faultcmd.NewDevCommand(a),
+		faultcmd.NewDevGuardCommand(a), faultcmd.NewFaultCommand(a),
+		newErrorsCommand(a), newVersionCommand(a), newDocsCommand(a),
 	)
 	root.SetUsageTemplate(usageTemplate)
 	eachCommand(root, addStandardVerbs)
 	eachCommand(root, addYesShorthand)
 	acceptKafkaFlags(root)
-	a.registerCompletions(root)
+	registerCompletions(a, root)
 	root.PersistentPreRunE = func(cmd *cobra.Command, args []string) error {
-		a.running, a.args = cmd, args
-		if a.parentPipe > 0 {
-			go exitWithParent(a.parentPipe)
+		a.Running, a.Args = cmd, args
+		if a.ParentPipe > 0 {
+			go cli.ExitWithParent(a.ParentPipe)
 		}
-		if err := a.checkFlags(cmd); err != nil {
+		if err := a.CheckFlags(cmd); err != nil {
 			return err
 		}
-		return a.convertConfigFlag(cmd)
+		return a.ConvertConfigFlag(cmd)
 	}
 	return root
 }

@@ -3,12 +3,12 @@ package main
 import (
 	"bytes"
 	"context"
-	"os"
-	"path/filepath"
 	"regexp"
 	"strings"
 	"testing"
 	"time"
+
+	"cordwood/cmd/cordwood/internal/cli"
 )
 
 // result is what a command line left behind.
@@ -31,7 +31,7 @@ func cordwoodCtx(ctx context.Context, brokers, in string, args ...string) result
 		args = append([]string{"-b", brokers}, args...)
 	}
 	code := run(ctx, args, strings.NewReader(in), &out, &errOut)
-	if code == exitUnreachable {
+	if code == cli.ExitUnreachable {
 		return result{code, out.String(), errOut.String()}
 	}
 	return result{code, out.String(), slowSeedNote.ReplaceAllString(errOut.String(), "")}
@@ -39,24 +39,3 @@ func cordwoodCtx(ctx context.Context, brokers, in string, args ...string) result
 
 // slowSeedNote is printed whenever a busy machine delays the first response by a second, so no test can expect its absence.
 var slowSeedNote = regexp.MustCompile(`(?m)^\S+ does not respond: trying for \S+ \(--timeout\)\n`)
-
-// golden compares with a file of testdata; UPDATE_GOLDEN=1 writes it.
-func golden(t *testing.T, name, got string) {
-	t.Helper()
-	path := filepath.Join("testdata", name)
-	if os.Getenv("UPDATE_GOLDEN") != "" {
-		if err := os.MkdirAll("testdata", 0o755); err != nil {
-			t.Fatal(err)
-		}
-		if err := os.WriteFile(path, []byte(got), 0o644); err != nil {
-			t.Fatal(err)
-		}
-	}
-	want, err := os.ReadFile(path)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if string(want) != got {
-		t.Errorf("%s differs:\n%s\nwanted:\n%s", path, got, want)
-	}
-}

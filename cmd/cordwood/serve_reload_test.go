@@ -13,6 +13,7 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"cordwood/cmd/cordwood/internal/cli"
 	"cordwood/integration/harness"
 	"cordwood/transport/certs"
 	"cordwood/transport/certs/certstest"
@@ -50,7 +51,7 @@ func TestSIGHUPReloadsCertificatesAndLogLevel(t *testing.T) {
 	go func() { done <- run(ctx, args, nil, io.Discard, log) }()
 	defer func() {
 		stop()
-		require.Equal(t, exitDone, <-done)
+		require.Equal(t, cli.ExitDone, <-done)
 		require.NoError(t, log.Close())
 	}()
 	logged(`security setting.*http.tls.client_ca_file`) // logged once the signal is handled

@@ -6,6 +6,8 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/cmd/cordwood/internal/clitest"
 	"cordwood/transport/client/clienttest"
 	"cordwood/transport/dialect"
 )
@@ -36,9 +38,9 @@ func TestLatencyShowsASteadyProducer(t *testing.T) {
 	})
 	r := cordwood(t, f.Addr, "", "topic", "latency", "orders", "-q", "--window", "30s")
 	require.Zero(t, r.code, r)
-	golden(t, "topic-latency-steady.txt", r.out)
+	clitest.Golden(t, "topic-latency-steady.txt", r.out)
 
 	for _, window := range []string{"0", "9s", "6m"} {
-		require.Equal(t, exitUsage, cordwood(t, f.Addr, "", "topic", "latency", "orders", "--window", window).code, window)
+		require.Equal(t, cli.ExitUsage, cordwood(t, f.Addr, "", "topic", "latency", "orders", "--window", window).code, window)
 	}
 }

@@ -1,49 +1,17 @@
 package main
 
 import (
-	"bytes"
 	"strings"
 	"testing"
-	"text/tabwriter"
-	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cordwood/transport/client"
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/cmd/cordwood/internal/clitest"
 	"cordwood/transport/client/clienttest"
 	"cordwood/transport/dialect"
 )
-
-func TestUsersOfATopicAreShownInWords(t *testing.T) {
-	now := time.Date(2026, 11, 29, 12, 0, 0, 0, time.UTC)
-	used := client.TopicUsers{
-		Topic: "orders", Verdict: client.TopicUsed, Forgotten: 12,
-		Reason: "shop at 10.0.0.7 wrote to it just now; the nodes have watched since node 2 started, 3 h ago",
-		Users: []client.TopicUser{
-			{Use: client.Writes, ClientID: "shop", Host: "10.0.0.7", Software: "apache-kafka-java 4.0.0", First: 3 * 3600, Last: 2},
-			{Use: client.Reads, ClientID: "billing-1", Host: "172.21.0.5", Software: "librdkafka 2.3.0", Groups: []string{"audit", "billing"},
-				First: 200, Last: 100},
-			{Use: client.Reads, ClientID: "\x1b[2J\t", Host: "172.21.0.6", First: 5 * 86400, Last: 4 * 86400},
-		},
-		Groups: []client.TopicGroup{
-			{Name: "audit", Members: 1}, {Name: "billing", Members: 2}, {Name: "nightly", Expires: now.Add(6 * 24 * time.Hour).UnixMilli()},
-		},
-	}
-	for name, v := range map[string]client.TopicUsers{
-		"topic-users.txt": used,
-		"topic-users-safe.txt": {Topic: "old", Verdict: client.TopicUnused,
-			Reason: "nobody has written or read since node 2 started, 3 h ago"},
-		"topic-users-unknown.txt": {Topic: "old", Verdict: client.TopicUnknown,
-			Reason: "nobody has written or read since node 2 started, 4 min ago, but the required observation period is 60 min"},
-	} {
-		var out bytes.Buffer
-		w := tabwriter.NewWriter(&out, 0, 8, 2, ' ', 0)
-		sanitized(&usersView{apiVersion, v, now}).table(w, false)
-		require.NoError(t, w.Flush())
-		golden(t, name, out.String())
-	}
-}
 
 func TestUsersOfATopicDecideTheExitCode(t *testing.T) {
 	t.Parallel()
@@ -70,13 +38,13 @@ func TestUsersOfATopicDecideTheExitCode(t *testing.T) {
 		return resp
 	})
 	r := cordwood(t, f.Addr, "", "topic", "users", "orders", "-o", "json")
-	require.Equal(t, exitRefused, r.code, r.err)
-	golden(t, "topic-users.json", r.out)
+	require.Equal(t, cli.ExitRefused, r.code, r.err)
+	clitest.Golden(t, "topic-users.json", r.out)
 
 	told.Users = nil
 	f.Handle(kmsg.ListGroups, func(r kmsg.Request) kmsg.Response { return r.ResponseKind() })
 	r = cordwood(t, f.Addr, "", "topic", "users", "orders")
-	require.Equal(t, exitRefused, r.code, r.err)
+	require.Equal(t, cli.ExitRefused, r.code, r.err)
 	require.Contains(t, r.out, "but orders/1 has no leader, and clients wait for one.")
 	described := f.Handle(kmsg.DescribeTopicPartitions, nil)
 	f.Handle(kmsg.DescribeTopicPartitions, func(r kmsg.Request) kmsg.Response {
@@ -89,12 +57,12 @@ func TestUsersOfATopicDecideTheExitCode(t *testing.T) {
 		return resp
 	})
 	r = cordwood(t, f.Addr, "", "topic", "users", "orders")
-	require.Equal(t, exitDone, r.code, r.err)
+	require.Equal(t, cli.ExitDone, r.code, r.err)
 	require.Equal(t, "Safe to delete: nobody has written or read since node 1 started, 3 h ago.\n", r.out)
 	r = cordwood(t, f.Addr, "", "topic", "users", "orders", "--watched", "4h")
-	require.Equal(t, exitRefused, r.code)
+	require.Equal(t, cli.ExitRefused, r.code)
 	require.True(t, strings.HasSuffix(r.out, "but the required observation period is 4 h.\n"), r.out)
-	require.Equal(t, exitNotFound, cordwood(t, f.Addr, "", "topic", "users", "nope").code)
+	require.Equal(t, cli.ExitNotFound, cordwood(t, f.Addr, "", "topic", "users", "nope").code)
 
 	f.Handle(kmsg.ListGroups, func(r kmsg.Request) kmsg.Response {
 		resp := r.ResponseKind().(*kmsg.ListGroupsResponse)
@@ -102,7 +70,7 @@ func TestUsersOfATopicDecideTheExitCode(t *testing.T) {
 		return resp
 	})
 	r = cordwood(t, f.Addr, "", "topic", "users", "orders")
-	require.Equal(t, exitRefused, r.code)
+	require.Equal(t, cli.ExitRefused, r.code)
 	require.Contains(t, r.out, "which groups read it is unknown: __consumer_offsets/1: no node coordinates its groups.")
 	f.Handle(kmsg.ListGroups, func(r kmsg.Request) kmsg.Response {
 		resp := r.ResponseKind().(*kmsg.ListGroupsResponse)
@@ -110,6 +78,6 @@ func TestUsersOfATopicDecideTheExitCode(t *testing.T) {
 		return resp
 	})
 	r = cordwood(t, f.Addr, "", "topic", "users", "orders")
-	require.Equal(t, exitRefused, r.code)
+	require.Equal(t, cli.ExitRefused, r.code)
 	require.Contains(t, r.out, "which groups read it is unknown: the coordinator lists group strange, but does not describe it.")
 }

@@ -10,6 +10,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/cmd/cordwood/internal/cli"
 	recorded "cordwood/integration/torture/history"
 )
 
@@ -19,23 +20,23 @@ func TestTortureRejectsImpossibleFlags(t *testing.T) {
 		code int
 		says string
 	}{
-		{[]string{"--nodes", "2"}, exitUsage, "--nodes 2: torture needs 3 to 9 nodes"},
-		{[]string{"--nodes", "10"}, exitUsage, "torture needs 3 to 9 nodes"},
-		{[]string{"--duration", "0s"}, exitUsage, "--duration must be from 1s to 24h"},
-		{[]string{"--period", "5m"}, exitUsage, "--period must be from 100ms to --duration"},
-		{[]string{"--recovery", "0s"}, exitUsage, "--recovery must be from 1s to 24h"},
-		{[]string{"--clients", "0"}, exitUsage, "--clients 0: must be from 1 to 256"},
-		{[]string{"--rate", "-1"}, exitUsage, "--rate must not be negative"},
-		{[]string{"--client", "sarama"}, exitUsage, "--client sarama: use franz, librdkafka or both"},
-		{[]string{"--faults", "kill,earthquake"}, exitUsage, `unknown fault "earthquake": use all, none, a class (process, network`},
-		{[]string{"--faults", "ring"}, exitUsage, "ring needs 5 nodes, the cluster has 3"},
-		{[]string{"--bootstrap", "127.0.0.1:1", "--faults", "none"}, exitUnreachable, "no node of the cluster is reachable"},
-		{[]string{"--bootstrap", "127.0.0.1:1", "--nodes", "3"}, exitUsage, "--nodes and --bootstrap exclude each other"},
-		{[]string{"--compose", "/no/such/file"}, exitConfig, "cannot run the compose file: stat /no/such/file: no such file"},
-		{[]string{"--compose", "x", "--nodes", "3"}, exitUsage, "--compose and --nodes exclude each other"},
-		{[]string{"--compose", "x", "--keep"}, exitUsage, "--compose and --keep exclude each other"},
-		{[]string{"check", "/no/such/file"}, exitNotFound, "no such file"},
-		{[]string{"more"}, exitUsage, "no arguments"},
+		{[]string{"--nodes", "2"}, cli.ExitUsage, "--nodes 2: torture needs 3 to 9 nodes"},
+		{[]string{"--nodes", "10"}, cli.ExitUsage, "torture needs 3 to 9 nodes"},
+		{[]string{"--duration", "0s"}, cli.ExitUsage, "--duration must be from 1s to 24h"},
+		{[]string{"--period", "5m"}, cli.ExitUsage, "--period must be from 100ms to --duration"},
+		{[]string{"--recovery", "0s"}, cli.ExitUsage, "--recovery must be from 1s to 24h"},
+		{[]string{"--clients", "0"}, cli.ExitUsage, "--clients 0: must be from 1 to 256"},
+		{[]string{"--rate", "-1"}, cli.ExitUsage, "--rate must not be negative"},
+		{[]string{"--client", "sarama"}, cli.ExitUsage, "--client sarama: use franz, librdkafka or both"},
+		{[]string{"--faults", "kill,earthquake"}, cli.ExitUsage, `unknown fault "earthquake": use all, none, a class (process, network`},
+		{[]string{"--faults", "ring"}, cli.ExitUsage, "ring needs 5 nodes, the cluster has 3"},
+		{[]string{"--bootstrap", "127.0.0.1:1", "--faults", "none"}, cli.ExitUnreachable, "no node of the cluster is reachable"},
+		{[]string{"--bootstrap", "127.0.0.1:1", "--nodes", "3"}, cli.ExitUsage, "--nodes and --bootstrap exclude each other"},
+		{[]string{"--compose", "/no/such/file"}, cli.ExitConfig, "cannot run the compose file: stat /no/such/file: no such file"},
+		{[]string{"--compose", "x", "--nodes", "3"}, cli.ExitUsage, "--compose and --nodes exclude each other"},
+		{[]string{"--compose", "x", "--keep"}, cli.ExitUsage, "--compose and --keep exclude each other"},
+		{[]string{"check", "/no/such/file"}, cli.ExitNotFound, "no such file"},
+		{[]string{"more"}, cli.ExitUsage, "no arguments"},
 	} {
 		t.Run(strings.Join(c.args, " "), func(t *testing.T) {
 			var out, errs bytes.Buffer
@@ -84,7 +85,7 @@ func TestTortureChecksASavedHistory(t *testing.T) {
 	require.Zero(t, code)
 	require.Contains(t, out, "clients joined a consumer group 1 time\n")
 	out, _, code = check(file(send))
-	require.Equal(t, exitLost, code)
+	require.Equal(t, cli.ExitLost, code)
 	require.NotContains(t, out, "joined a consumer group")
 	require.Contains(t, out, "verdict: violated")
 	require.Contains(t, out, "unseen: 1 found, 0 allowed")
@@ -93,14 +94,14 @@ func TestTortureChecksASavedHistory(t *testing.T) {
 	again := poll
 	again.Mops = []recorded.Mop{{Poll: []recorded.Seen{{Value: 1, Offset: 0}, {Value: 2, Offset: 1}, {Value: 1, Offset: 2}}}}
 	out, _, code = check(file(send, twice, again))
-	require.Equal(t, exitOutOfOrder, code, out)
+	require.Equal(t, cli.ExitOutOfOrder, code, out)
 
 	whole, err := os.ReadFile(file(send, poll))
 	require.NoError(t, err)
 	cut := filepath.Join(t.TempDir(), "cut")
 	require.NoError(t, os.WriteFile(cut, whole[:len(whole)*2/3], 0o644))
 	_, errs, code = check(cut)
-	require.Equal(t, exitConfig, code)
+	require.Equal(t, cli.ExitConfig, code)
 	require.Contains(t, errs, cut)
 }
 
@@ -130,7 +131,7 @@ func TestTortureCheckRejectsInvalidHistories(t *testing.T) {
 			require.NoError(t, os.WriteFile(name, []byte(c.text), 0o644))
 			var out, errs bytes.Buffer
 			code := run(t.Context(), []string{"torture", "check", name}, strings.NewReader(""), &out, &errs)
-			require.Equal(t, exitConfig, code, errs.String())
+			require.Equal(t, cli.ExitConfig, code, errs.String())
 			require.Contains(t, errs.String(), name+": history "+c.says)
 			require.Equal(t, 1, strings.Count(errs.String(), "\n"), errs.String())
 			require.Empty(t, out.String())
@@ -138,28 +139,6 @@ func TestTortureCheckRejectsInvalidHistories(t *testing.T) {
 	}
 	var out, errs bytes.Buffer
 	code := run(t.Context(), []string{"torture", "check", t.TempDir()}, strings.NewReader(""), &out, &errs)
-	require.Equal(t, exitConfig, code, "a directory")
+	require.Equal(t, cli.ExitConfig, code, "a directory")
 	require.Contains(t, errs.String(), "is a directory")
-}
-
-func TestTortureFlagsRepeatARun(t *testing.T) {
-	o := tortureOptions{bootstrap: []string{"a:1", "b:2"}, duration: time.Minute, faults: []string{"kill"}, period: time.Second,
-		recovery: time.Minute, seed: 7, processes: 3, rate: 10}
-	o.commands.Kill, o.commands.Start = "kill 'node' {id}", "start {id}"
-	require.Equal(t, `--bootstrap=a:1,b:2 --duration=1m0s --faults=kill --period=1s --recovery=1m0s --seed=7 --clients=3 `+
-		`--rate=10 --kill-cmd='kill '\''node'\'' {id}' --start-cmd='start {id}'`, strings.Join(o.flags(), " "))
-}
-
-func TestTortureRoundTripIsCheckedAndRepeated(t *testing.T) {
-	local := tortureOptions{roundTrip: 70 * time.Millisecond}
-	require.NoError(t, local.checkRoundTrip())
-	require.Contains(t, local.flags(), "--round-trip=70ms")
-
-	for _, o := range []tortureOptions{{roundTrip: -time.Millisecond}, {roundTrip: 2 * time.Second}} {
-		require.ErrorContains(t, o.checkRoundTrip(), "--round-trip must be from 0 to 1s")
-	}
-	for _, o := range []tortureOptions{{compose: "a.yml"}, {bootstrap: []string{"a:1"}}} {
-		o.roundTrip = time.Millisecond
-		require.ErrorContains(t, o.checkRoundTrip(), "--round-trip is for local nodes")
-	}
 }

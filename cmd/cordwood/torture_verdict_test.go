@@ -2,9 +2,7 @@ package main
 
 import (
 	"bytes"
-	"context"
 	"encoding/json"
-	"errors"
 	"os"
 	"path/filepath"
 	"strings"
@@ -12,7 +10,8 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"cordwood/integration/torture"
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/cmd/cordwood/internal/faultcmd"
 	recorded "cordwood/integration/torture/history"
 )
 
@@ -27,7 +26,7 @@ func TestTortureVerdictAgreesWithExitCodeWhenClusterDidNotRecover(t *testing.T) 
 	} {
 		var out, errs bytes.Buffer
 		code := run(t.Context(), []string{"torture", "check", history, "--html", page, "-o", format}, strings.NewReader(""), &out, &errs)
-		require.Equal(t, exitUnhealthy, code, "%s%s", &out, &errs)
+		require.Equal(t, cli.ExitUnhealthy, code, "%s%s", &out, &errs)
 		for _, text := range want {
 			require.Contains(t, out.String(), text)
 		}
@@ -38,47 +37,11 @@ func TestTortureVerdictAgreesWithExitCodeWhenClusterDidNotRecover(t *testing.T) 
 	require.Contains(t, string(html), "but the cluster did not recover.</h1>")
 }
 
-// emptyPlace is a cluster without nodes.
-type emptyPlace struct {
-	torture.Place
-	closeErr error
-}
-
-func (emptyPlace) Start(context.Context) error { return nil }
-func (p emptyPlace) Close() error              { return p.closeErr }
-
-func TestTortureKeepsLogsOfFailedRuns(t *testing.T) {
-	for name, tc := range map[string]struct {
-		started, failed, kept bool
-		closeErr              error
-	}{
-		"passed":          {started: true},
-		"failed":          {started: true, failed: true, kept: true},
-		"shutdown failed": {started: true, closeErr: errors.New("node 1 hangs"), kept: true},
-		"never started":   {failed: true},
-	} {
-		t.Run(name, func(t *testing.T) {
-			dir, remove, err := makeDemoDir(t.TempDir(), false)
-			require.NoError(t, err)
-			c := &tortureCluster{Place: emptyPlace{closeErr: tc.closeErr}, dir: dir, remove: remove}
-			if tc.started {
-				require.NoError(t, c.Start(t.Context()))
-			}
-			var stderr bytes.Buffer
-			require.ErrorIs(t, c.close(tc.failed, &stderr), tc.closeErr)
-			_, err = os.Stat(dir)
-			require.Equal(t, tc.kept, err == nil)
-			require.Equal(t, tc.kept, strings.Contains(stderr.String(), dir))
-			require.NoFileExists(t, filepath.Join(dir, demoOwner), "the next run would remove the directory")
-		})
-	}
-}
-
 func TestTorturePrintsVerdictWhenReportCannotBeWritten(t *testing.T) {
 	for want, tc := range map[string]struct {
 		unsettled string
 		code      int
-	}{"error": {"", exitNotFound}, "unrecovered": {"node 1 is fenced", exitUnhealthy}} {
+	}{"error": {"", cli.ExitNotFound}, "unrecovered": {"node 1 is fenced", cli.ExitUnhealthy}} {
 		h := recorded.Generate(recorded.Shape{})
 		h.Unsettled = tc.unsettled
 		var file, out, errs bytes.Buffer
@@ -124,7 +87,7 @@ segments compacted: unknown (the nodes' disks were not read)
 	}
 
 	text, _ = check("json")
-	var view tortureView
+	var view faultcmd.TortureView
 	require.NoError(t, json.Unmarshal([]byte(text), &view))
 	require.Equal(t, recorded.VerdictOK, view.Verdict)
 	require.Equal(t, h.Coverage, view.Coverage)

@@ -8,7 +8,8 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
-	"cordwood/transport/client"
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/cmd/cordwood/internal/clitest"
 	"cordwood/transport/client/clienttest"
 )
 
@@ -21,7 +22,7 @@ func TestTransactionFlagsAreValidated(t *testing.T) {
 		"consume orders --isolation-level x": "write read_committed or read_uncommitted",
 	} {
 		r := cordwood(t, f.Addr, "", strings.Fields(args)...)
-		require.Equal(t, exitUsage, r.code, args)
+		require.Equal(t, cli.ExitUsage, r.code, args)
 		require.Contains(t, r.err, want)
 	}
 }
@@ -44,9 +45,9 @@ func TestOpenTransactionIsShownWithoutItsProducerIfReadIsDenied(t *testing.T) {
 		}}
 	})
 	r := cordwood(t, f.Addr, "", "topic", "describe", "orders")
-	require.Equal(t, exitDone, r.code, r.err)
+	require.Equal(t, cli.ExitDone, r.code, r.err)
 	require.Contains(t, r.out, "\nan open transaction holds the last stable offset of orders/0 at 0\n")
-	require.Equal(t, exitUnauthorised, cordwood(t, f.Addr, "", "txn", "abort", "--partition", "orders/0", "--yes").code)
+	require.Equal(t, cli.ExitUnauthorised, cordwood(t, f.Addr, "", "txn", "abort", "--partition", "orders/0", "--yes").code)
 }
 
 func TestCommittingTransactionIsDescribedButNotAborted(t *testing.T) {
@@ -66,23 +67,9 @@ func TestCommittingTransactionIsDescribedButNotAborted(t *testing.T) {
 			Topics: []kmsg.DescribeTransactionsResponseTransactionStateTopic{{Topic: "orders", Partitions: []int32{0}}},
 		}}}
 	})
-	golden(t, "txn-describe.txt", cordwood(t, f.Addr, "", "txn", "describe", id).out)
-	golden(t, "txn-list.json", cordwood(t, f.Addr, "", "txn", "list", "-o", "json").out)
+	clitest.Golden(t, "txn-describe.txt", cordwood(t, f.Addr, "", "txn", "describe", id).out)
+	clitest.Golden(t, "txn-list.json", cordwood(t, f.Addr, "", "txn", "list", "-o", "json").out)
 	r := cordwood(t, f.Addr, "", "txn", "abort", id, "--yes")
-	require.Equal(t, exitRefused, r.code)
+	require.Equal(t, cli.ExitRefused, r.code)
 	require.Contains(t, r.err, "its commit is already decided")
-}
-
-func TestTransactionalIDsAreEscaped(t *testing.T) {
-	const id = "a\x1b\n\t\u009b\u202e\xfcz"
-	described := &txnDescribeView{txnListView{Transactions: []client.Transaction{{ID: id}}}, []client.Blocker{{TransactionalID: id}}}
-	for _, v := range []view{described, &described.txnListView, &txnAbortView{TransactionalID: id}} {
-		for _, output := range []string{"table", "name", "json", "yaml"} {
-			var out strings.Builder
-			require.NoError(t, (&app{out: &out, output: output}).print(v))
-			text := strings.ReplaceAll(out.String(), "\n", "")
-			require.Equal(t, visible(text), text, output)
-			require.Regexp(t, `a\S+z`, out.String(), output)
-		}
-	}
 }

@@ -10,13 +10,15 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/cmd/cordwood/internal/clitest"
 	"cordwood/transport/client/clienttest"
 )
 
 // succeeded requires exit code 0 and returns standard output.
 func (r result) succeeded(t *testing.T) string {
 	t.Helper()
-	require.Equal(t, exitDone, r.code, "%s%s", r.out, r.err)
+	require.Equal(t, cli.ExitDone, r.code, "%s%s", r.out, r.err)
 	return r.out
 }
 
@@ -27,10 +29,10 @@ func TestVerdictsAreUnknownWhileTopicsAreHidden(t *testing.T) {
 	as("admin", "topic create payroll public").succeeded(t)
 	as("admin", "user add bob --new-password-file "+n.password).succeeded(t)
 	as("admin", "acl add --user bob --operation describe --topic public").succeeded(t)
-	assert.Equal(t, exitUnauthorised, as("bob", "topic safety public --if-down 1").code, "the result depends on the voters")
+	assert.Equal(t, cli.ExitUnauthorised, as("bob", "topic safety public --if-down 1").code, "the result depends on the voters")
 
 	as("admin", "acl add --user bob --operation describe,alter-configs --cluster").succeeded(t)
-	commands := map[string]int{"health": exitUnhealthy, "node drain 1 --dry-run": exitPartial, "node info 1": exitDone}
+	commands := map[string]int{"health": cli.ExitUnhealthy, "node drain 1 --dry-run": cli.ExitPartial, "node info 1": cli.ExitDone}
 	for command, code := range commands {
 		r := as("bob", command)
 		assert.Equal(t, code, r.code, command)
@@ -72,7 +74,7 @@ func TestHealthReportsPossibleDataLoss(t *testing.T) {
 	require.EventuallyWithT(t, func(c *assert.CollectT) {
 		assert.Contains(c, cordwood(t, node, "", "partition", "history", "orders/0").out, "DataLossPossible")
 		r := cordwood(t, node, "", "health")
-		assert.Equal(c, exitUnhealthy, r.code)
+		assert.Equal(c, cli.ExitUnhealthy, r.code)
 		assert.Contains(c, r.out, "data-loss-possible  1  orders/0: records from offset 0 may have been lost")
 	}, 15*time.Second, 50*time.Millisecond)
 	assert.Contains(t, cordwood(t, node, "", "health", "--accept-loss").out, "warning: data-loss-possible")
@@ -83,11 +85,11 @@ func TestVerifyReportsThatNothingWasChecked(t *testing.T) {
 	t.Parallel()
 	f := clienttest.Start(t, "127.0.0.1:0")
 	log := f.Topic("t", 1).Partitions[0]
-	acked, empty := fileWith(t, "acked", nil), fileWith(t, "empty", nil)
+	acked, empty := clitest.FileWith(t, "acked", nil), clitest.FileWith(t, "empty", nil)
 	cordwood(t, f.Addr, "", "produce", "t", "--count", "2", "--acked", acked).succeeded(t)
-	for _, file := range []string{empty, fileWith(t, "blank", []byte("\r\n")), fileWith(t, "torn", []byte("0\t0"))} {
+	for _, file := range []string{empty, clitest.FileWith(t, "blank", []byte("\r\n")), clitest.FileWith(t, "torn", []byte("0\t0"))} {
 		r := cordwood(t, f.Addr, "", "verify", "t", file)
-		assert.Equal(t, exitOther, r.code)
+		assert.Equal(t, cli.ExitOther, r.code)
 		assert.Contains(t, r.out, "verdict: unchecked")
 		assert.Contains(t, r.err, "nothing was checked")
 	}

@@ -6,6 +6,8 @@ import (
 	"runtime"
 
 	"github.com/spf13/cobra"
+
+	"cordwood/cmd/cordwood/internal/cli"
 )
 
 type versionView struct {
@@ -16,21 +18,21 @@ type versionView struct {
 	Arch       string `json:"arch"`
 }
 
-func (v versionView) table(w io.Writer, wide bool) {
+func (v versionView) Table(w io.Writer, wide bool) {
 	fmt.Fprintf(w, "cordwood %s\n", v.Version)
 	if wide {
 		fmt.Fprintf(w, "%s %s/%s\n", v.Go, v.OS, v.Arch)
 	}
 }
 
-func (v versionView) names() []string { return []string{v.Version} }
+func (v versionView) Names() []string { return []string{v.Version} }
 
-func newVersionCommand(a *app) *cobra.Command {
-	return &cobra.Command{Use: "version", Short: "Print the version", Args: takes(0, 0, "no arguments"),
+func newVersionCommand(a *cli.App) *cobra.Command {
+	return &cobra.Command{Use: "version", Short: "Print the version", Args: cli.Takes(0, 0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if a.output == "help" {
-				return writeShape(a.out, versionView{})
+			if a.Output == "help" {
+				return cli.WriteShape(a.Out, versionView{})
 			}
-			return a.print(versionView{apiVersion, buildVersion(), runtime.Version(), runtime.GOOS, runtime.GOARCH})
+			return a.Print(versionView{cli.APIVersion, cli.BuildVersion(), runtime.Version(), runtime.GOOS, runtime.GOARCH})
 		}}
 }

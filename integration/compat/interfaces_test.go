@@ -146,7 +146,7 @@ func TestNamesInSource(t *testing.T) {
 	product := source(t, "*.go", "cluster", "cmd", "configs", "fsm", "logstore", "transport")
 	requireKept(t, "names", slices.Concat(
 		matches(t, read(t, *root, "Makefile"), `^([a-z][a-z-]*):`, "make $1"),
-		matches(t, product, `^\t(exit[A-Z]\w+) += (\d+)`, "exit code $1 $2"),
+		matches(t, product, `^\t[Ee]xit([A-Z]\w+) += (\d+)`, "exit code exit$1 $2"),
 		matches(t, product, `"(CORDWOOD_[A-Z_]+)"`, "variable $1"),
 		matches(t, product, `mux\.Handle(?:Func)?\("([^"]+)"`, "route $1"),
 		matches(t, product, `json:"(\w+)`, "json key $1"),

@@ -3,7 +3,7 @@
 # The default target needs neither Go nor Debian: docker buildx build -f configs/docker/kafka/Dockerfile -t cordwood:kafka .
 
 # Like Kafka's images, this one has no ENTRYPOINT, so that any command can replace the node, and no HEALTHCHECK, which would fail in
-# containers that only run a script. It starts as root, and the node becomes the owner of its data directory (cmd/cordwood/serve_user.go).
+# containers that only run a script. It starts as root, and the node becomes the owner of its data directory (servercmd/serve_user.go).
 FROM scratch AS base
 ENV CORDWOOD_BROKERS=localhost:9092 KAFKA_HOME=/opt/kafka \
   PATH=/usr/local/sbin:/usr/local/bin:/usr/sbin:/usr/bin:/sbin:/bin:/opt/kafka/bin:/opt/bitnami/kafka/bin

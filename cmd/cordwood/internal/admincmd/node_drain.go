@@ -1,0 +1,168 @@
+package admincmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/transport/client"
+)
+
+// DrainView is the state of a drain, and what depends on the node.
+type DrainView struct {
+	APIVersion string             `json:"apiVersion"`
+	Node       int32              `json:"node"`
+	Status     string             `json:"status"`  // drained, draining while leaderships are left, possible after --dry-run, or cancelled
+	MayStop    bool               `json:"mayStop"` // no partition depends on the node
+	Leads      []client.Dependent `json:"leads"`   // partitions that it still leads
+	Refuse     []client.Dependent `json:"refuse"`  // partitions that refuse acks=all while it is stopped
+	Exposed    []string           `json:"exposed"` // other partitions that do so if one more node fails meanwhile
+
+	Hidden int `json:"hiddenReplicas,omitempty"` // of topics that the user may not describe; with any, MayStop is false
+}
+
+// Names implements cli.View.
+func (v *DrainView) Names() []string { return (&nodeDoneView{Node: v.Node}).Names() }
+
+// Table implements cli.View.
+func (v *DrainView) Table(w io.Writer, wide bool) {
+	mayStop := cli.YesNo(v.MayStop)
+	if v.Hidden > 0 && len(v.Leads)+len(v.Refuse) == 0 {
+		mayStop = "unknown"
+	}
+	fmt.Fprintf(w, "NODE\tSTATUS\tLEADS\tMAY STOP\n%d\t%s\t%d\t%s\n", v.Node, v.Status, len(v.Leads), mayStop)
+	list := func(what, defaultReason string, all []client.Dependent) {
+		for i, d := range all {
+			if !wide && i == cli.DetailsShown {
+				fmt.Fprintf(w, "  and %d more (-o wide)\n", len(all)-i)
+				return
+			}
+			if d.Why == "" {
+				d.Why = defaultReason
+			}
+			fmt.Fprintf(w, "  %s %s: %s\n", d.Partition, what, d.Why)
+		}
+	}
+	if len(v.Leads)+len(v.Refuse)+len(v.Exposed)+v.Hidden > 0 {
+		fmt.Fprintln(w)
+	}
+	if v.Hidden > 0 {
+		fmt.Fprintf(w, "  not checked: %s of topics that you are not authorized to describe\n", cli.Count(v.Hidden, "replica"))
+	}
+	list("is still led by this node", "no other replica can take over at the moment; see cordwood health", v.Leads)
+	list("refuses acks=all while this node is stopped", "another replica is catching up", v.Refuse)
+	if len(v.Exposed) > 0 {
+		fmt.Fprintf(w, "  if one more node fails while this one is stopped, acks=all is refused by %s\n", partitionSummary(v.Exposed, wide))
+	}
+}
+
+type drainOptions struct {
+	node    int32
+	cancel  bool
+	dryRun  bool
+	waitFor time.Duration
+}
+
+func newNodeDrain(a *cli.App) *cobra.Command {
+	var o drainOptions
+	cmd := &cobra.Command{Use: "drain NODE", Short: "Move all leaderships away from a node before you stop it",
+		Long: "Move all leaderships away from a node, and wait until it may be stopped without a failed write: until the other\n" +
+			"replicas are in sync and nodes that restart are back. Its own replicas stay in sync.\n" +
+			"The node leads nothing until it restarts or --cancel.\n\n" +
+			"The exit code is 0 if no partition depends on the node, and 8 if some do: the output names them.\n" +
+			"It is also 8 if the node hosts topics that you are not authorized to describe.",
+		Example: "  cordwood node drain 2 && ssh n2 systemctl restart cordwood",
+		Args:    cli.Takes(1, 1, "a node id"),
+		RunE: func(cmd *cobra.Command, args []string) (err error) {
+			if o.node, err = cli.NodeID(args[0]); err != nil {
+				return err
+			}
+			if o.cancel && o.dryRun {
+				return cli.Usage("--cancel and --dry-run exclude each other")
+			}
+			return a.Show(cmd.Context(), &DrainView{}, func(ctx context.Context) (cli.View, error) { return drain(ctx, a, &o) })
+		}}
+	f := cmd.Flags()
+	f.BoolVar(&o.cancel, "cancel", false, "Let the node lead again; its leaderships return by themselves")
+	f.BoolVar(&o.dryRun, "dry-run", false, "Only show what depends on the node")
+	f.DurationVar(&o.waitFor, "wait-for", time.Minute, "How long to wait until the node may be stopped")
+	return a.Shaped(cmd, &DrainView{})
+}
+
+// drain drains a node or cancels that, and returns what depends on the node.
+func drain(ctx context.Context, a *cli.App, o *drainOptions) (cli.View, error) {
+	v := &DrainView{APIVersion: cli.APIVersion, Node: o.node, Status: "drained"}
+	err := a.WithClient(ctx, func(ctx context.Context, c *client.Client) error {
+		cluster, err := c.Cluster(ctx)
+		if err != nil {
+			return err
+		}
+		switch n := cluster.Node(o.node); {
+		case n == nil:
+			return &client.NoNodeError{Node: o.node}
+		case !n.Up():
+			return cli.NewFailure(cli.ExitRefused, "node %d is %s: it leads nothing", n.ID, n.State)
+		}
+		return c.DrainNode(ctx, o.node, !o.cancel, client.ChangeOptions{DryRun: o.dryRun})
+	})
+	if err != nil {
+		return nil, err
+	}
+	if err := waitForDrain(ctx, a, o, v); err != nil {
+		return nil, err
+	}
+	switch {
+	case o.cancel:
+		v.Status = "cancelled"
+		return v, nil
+	case o.dryRun:
+		v.Status = "possible"
+	case len(v.Leads) > 0, v.Hidden > 0:
+		v.Status = "draining"
+	}
+	if !v.MayStop {
+		return v, cli.Exit(cli.ExitPartial)
+	}
+	return v, nil
+}
+
+// waitForDrain polls until waiting can no longer change the node's dependents, and stores them in v.
+func waitForDrain(ctx context.Context, a *cli.App, o *drainOptions, v *DrainView) error {
+	ctx, cancel := context.WithTimeout(ctx, o.waitFor+a.Timeout)
+	defer cancel()
+	c, err := a.Connect(ctx)
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	progress := a.NewProgress(time.Second)
+	defer progress.Clear()
+	var dependents cli.Countdown
+	for deadline := time.Now().Add(o.waitFor); ; {
+		l, err := c.Leaving(ctx, o.node)
+		if err != nil {
+			return err
+		}
+		if o.dryRun {
+			l.SkipMovable()
+		}
+		if o.cancel || o.dryRun || !l.Waits() || time.Now().After(deadline) {
+			v.MayStop, v.Hidden = l.MayStop(), l.Hidden
+			v.Leads, v.Refuse = append([]client.Dependent{}, l.Leads...), append([]client.Dependent{}, l.Refuse...)
+			v.Exposed = append([]string{}, l.Exposed...)
+			return nil
+		}
+		text := fmt.Sprintf("node %d still leads %s; %d need it to accept acks=all", o.node, cli.Count(len(l.Leads), "partition"), len(l.Refuse))
+		if len(l.Away) > 0 {
+			text += "; waiting for nodes that are down: " + client.IDList(l.Away)
+		}
+		progress.Update(dependents.Fraction(int64(len(l.Leads)+len(l.Refuse))), text)
+		if !client.Pause(ctx, cli.RetryInterval) {
+			return ctx.Err()
+		}
+	}
+}

@@ -1,0 +1,91 @@
+package admincmd
+
+import (
+	"context"
+	"fmt"
+	"io"
+	"strconv"
+
+	"github.com/spf13/cobra"
+
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/transport/client"
+)
+
+type nodesView struct {
+	APIVersion string     `json:"apiVersion"`
+	Nodes      []nodeLine `json:"nodes"`
+}
+
+// nodeLine is a node with what it reports of itself.
+type nodeLine struct {
+	client.Node
+	DiskFree *int64 `json:"diskFree,omitempty"` // bytes; absent: unknown
+	Drained  bool   `json:"drained,omitempty"`  // set by node drain
+}
+
+func (v *nodesView) Table(w io.Writer, _ bool) {
+	var nodes []client.Node
+	fmt.Fprintln(w, "NODE\tSTATE\tKAFKA\tRACK\tVOTER\tREPLICAS\tLEADERS\tDISK FREE")
+	for i := range v.Nodes {
+		n := &v.Nodes[i]
+		free := "-"
+		if n.DiskFree != nil {
+			free = client.Bytes(*n.DiskFree)
+		}
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%d\t%d\t%s\n", n.ID, stateOf(&n.Node, n.Drained), cli.Dash(n.Kafka), cli.Dash(n.Rack),
+			cli.YesNo(n.Voter),
+			n.Replicas, n.Leaders, free)
+		nodes = append(nodes, n.Node)
+	}
+	cli.ThrottleRows(w, nodes)
+}
+
+// stateOf returns a node's state for display.
+func stateOf(n *client.Node, drained bool) string {
+	if n.Decommissioning && n.MayLead() {
+		return "decommissioning"
+	}
+	if drained && n.MayLead() {
+		return "drained"
+	}
+	return n.State
+}
+
+func (v *nodesView) Names() []string {
+	var out []string
+	for _, n := range v.Nodes {
+		out = append(out, strconv.Itoa(int(n.ID)))
+	}
+	return out
+}
+
+func newNodeList(a *cli.App) *cobra.Command {
+	return &cobra.Command{Use: "list", Aliases: []string{"ls"}, Short: "List the nodes", Args: cli.Takes(0, 0, "no arguments"),
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			return a.ShowResult(cmd.Context(), &nodesView{}, func(ctx context.Context, c *client.Client) (cli.View, error) {
+				cluster, err := c.Cluster(ctx)
+				if err != nil {
+					return nil, err
+				}
+				return viewNodes(cluster.Nodes, c.NodeFacts(ctx, cluster.Nodes)), nil
+			})
+		}}
+}
+
+func viewNodes(nodes []client.Node, facts []client.NodeFacts) *nodesView {
+	v := &nodesView{APIVersion: cli.APIVersion, Nodes: []nodeLine{}}
+	for _, n := range nodes {
+		line := nodeLine{Node: n}
+		for i := range facts {
+			if f := &facts[i]; f.Node == n.ID {
+				line.Drained = f.Drained
+				if f.Free >= 0 {
+					line.DiskFree = &f.Free
+				}
+			}
+		}
+		v.Nodes = append(v.Nodes, line)
+	}
+	return v
+}

@@ -1,0 +1,143 @@
+package cli
+
+import (
+	"fmt"
+	"strings"
+
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/fsm/access"
+	"cordwood/transport/certs"
+	"cordwood/transport/client"
+)
+
+// requiredOperations lists the ACL operations that commands need on the topic, the group and the cluster, by their names.
+// TestEachRefusalNamesThePermissionsThatAreMissing shows that they are enough.
+var requiredOperations = map[string]struct{ topic, group, cluster string }{
+	"topic list":           {topic: "describe"},
+	"topic describe":       {topic: "describe,describe-configs", cluster: "describe"},
+	"topic safety":         {topic: "describe,describe-configs", cluster: "describe"},
+	"topic latency":        {topic: "describe,describe-configs", cluster: "describe"},
+	"topic users":          {topic: "describe", group: "describe", cluster: "describe"},
+	"topic create":         {topic: "create", cluster: "create"},
+	"topic alter":          {topic: "alter-configs", cluster: "alter"},
+	"topic delete":         {topic: "delete"},
+	"topic delete-records": {topic: "describe,delete"},
+	"topic add-partitions": {topic: "alter"},
+	"partition move":       {topic: "describe", cluster: "alter"},
+	"partition elect":      {topic: "describe", cluster: "alter"},
+	"partition history":    {topic: "describe"},
+	"audit":                {topic: "read"},
+	"produce":              {topic: "write"},
+	"consume":              {topic: "read", group: "read"},
+	"verify":               {topic: "read"},
+	"group list":           {group: "describe"},
+	"group describe":       {topic: "describe", group: "describe"},
+	"group why":            {topic: "describe", group: "describe"},
+	"group reset":          {topic: "read", group: "read"},
+	"group set":            {group: "alter-configs"},
+	"group delete":         {group: "delete"},
+	"cluster info":         {cluster: "describe"},
+	"cluster watch":        {topic: "describe", cluster: "describe"},
+	"cluster health":       {topic: "describe", cluster: "describe"},
+	"health":               {topic: "describe", cluster: "describe"},
+	"cluster upgrade":      {cluster: "alter"},
+	"node list":            {cluster: "describe"},
+	"node info":            {cluster: "describe"},
+	"node drain":           {cluster: "alter-configs"},
+	"node remove":          {cluster: "alter"},
+	"user list":            {cluster: "describe"},
+	"user add":             {cluster: "alter"},
+	"user password":        {cluster: "alter"},
+	"user super":           {cluster: "alter"},
+	"user remove":          {cluster: "alter"},
+	"acl list":             {cluster: "describe"},
+	"acl why":              {cluster: "describe"},
+	"acl suggest":          {cluster: "describe"},
+	"acl add":              {cluster: "alter"},
+	"acl remove":           {cluster: "alter"},
+	"cluster config":       {cluster: "describe,alter-configs"},
+	"quota list":           {cluster: "describe-configs"},
+	"quota set":            {cluster: "alter-configs"},
+	"quota remove":         {cluster: "alter-configs"},
+}
+
+// principalName returns the caller's user name. A node may map a certificate's subject to a shorter one.
+func (a *App) principalName() string {
+	if a.options.User != "" {
+		return a.options.User
+	}
+	if t := a.options.TLS; t != nil && len(t.Certificates) > 0 {
+		if name, err := certs.Subject(t.Certificates[0].Leaf.RawSubject); err == nil {
+			return name
+		}
+	}
+	return access.UserOf(access.Anonymous)
+}
+
+// missingACLHint names the permission that the running command lacks, and the command that grants it. It is empty unless ke is an
+// authorization error.
+func (a *App) missingACLHint(ke *kerr.Error) string {
+	if ke == nil || a.Running == nil {
+		return ""
+	}
+	command := CommandName(a.Running)
+	need := requiredOperations[command]
+	flags := ACLFlags{Users: []string{a.principalName()}}
+	var operations, name string
+	switch ke {
+	case kerr.TopicAuthorizationFailed:
+		operations, name = need.topic, "TOPIC"
+		at := 0
+		if strings.HasPrefix(command, "group ") { // the group comes first
+			at = 1
+		}
+		if command == "audit" {
+			name = client.AuditTopic
+		} else if len(a.Args) > at {
+			name, _, _ = strings.Cut(a.Args[at], "/")
+		}
+		flags.Topics = []string{name}
+	case kerr.GroupAuthorizationFailed:
+		operations, name = need.group, "GROUP"
+		if len(a.Args) > 0 && strings.HasPrefix(command, "group ") {
+			name = a.Args[0]
+		} else if f := a.Running.Flags().Lookup("group"); f != nil && f.Value.String() != "" {
+			name = f.Value.String()
+		}
+		flags.Groups = []string{name}
+	case kerr.ClusterAuthorizationFailed:
+		operations, flags.Cluster = need.cluster, true
+	}
+	flags.operations = strings.Split(operations, ",")
+	rules, err := flags.Rules()
+	if operations == "" || err != nil {
+		return ""
+	}
+	return fmt.Sprintf("%s requires permission to %s: a super user grants it with %s", command, strings.ReplaceAll(operations, ",", " and "),
+		GrantCommand(rules))
+}
+
+// GrantCommand returns the command that adds ACLs which differ only in the operation.
+func GrantCommand(rules []access.Rule) string {
+	r := rules[0]
+	principalList := "--principal " + shellQuote(r.Principal)
+	if user := access.UserOf(r.Principal); user != "" {
+		principalList = "--user " + shellQuote(user)
+	}
+	text := "cordwood acl add " + principalList + " --operation " + OperationList(rules)
+	if r.Kind == kmsg.ACLResourceTypeCluster {
+		text += " --cluster"
+	} else {
+		kind, name, _ := strings.Cut(FormatResource(r), " ")
+		text += " --" + kind + " " + shellQuote(name)
+	}
+	if r.Permission == kmsg.ACLPermissionTypeDeny {
+		text += " --deny"
+	}
+	if r.Host != access.AnyHost {
+		text += " --host " + r.Host
+	}
+	return text
+}

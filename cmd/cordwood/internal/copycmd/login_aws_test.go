@@ -1,0 +1,80 @@
+package copycmd
+
+import (
+	"crypto/hmac"
+	"crypto/sha256"
+	"encoding/hex"
+	"encoding/json"
+	"fmt"
+	"io"
+	"net/url"
+	"strings"
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kfake"
+	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/cmd/cordwood/internal/clitest"
+	"cordwood/cmd/cordwood/internal/kfaketest"
+)
+
+// signedWith checks the payload of AWS_MSK_IAM, a presigned request in AWS's Signature Version 4.
+func signedWith(secret string, payload []byte) bool {
+	var fields map[string]string
+	if json.Unmarshal(payload, &fields) != nil || fields["x-amz-security-token"] != "session" {
+		return false
+	}
+	query := url.Values{"Action": {"kafka-cluster:Connect"}}
+	for _, name := range []string{"Algorithm", "Credential", "Date", "Expires", "Security-Token", "SignedHeaders"} {
+		query.Set("X-Amz-"+name, fields["x-amz-"+strings.ToLower(name)])
+	}
+	request := fmt.Appendf(nil, "GET\n/\n%s\nhost:%s\n\nhost\n%x", query.Encode(), fields["host"], sha256.Sum256(nil))
+	_, scope, _ := strings.Cut(fields["x-amz-credential"], "/")
+	signed := fmt.Sprintf("AWS4-HMAC-SHA256\n%s\n%s\n%x", fields["x-amz-date"], scope, sha256.Sum256(request))
+	key := []byte("AWS4" + secret)
+	for _, part := range append(strings.Split(scope, "/"), signed) {
+		mac := hmac.New(sha256.New, key)
+		_, _ = io.WriteString(mac, part)
+		key = mac.Sum(nil)
+	}
+	return hex.EncodeToString(key) == fields["x-amz-signature"]
+}
+
+func TestSourceOnAmazonMSKGetsASignedRequest(t *testing.T) {
+	t.Setenv("AWS_REGION", "here") // franz-go reads it
+	msk, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ListenFn(kfaketest.Listen))
+	require.NoError(t, err)
+	defer msk.Close()
+	msk.Control(func(r kmsg.Request) (kmsg.Response, error, bool) {
+		msk.KeepControl()
+		switch req := r.(type) {
+		case *kmsg.SASLHandshakeRequest:
+			return &kmsg.SASLHandshakeResponse{Version: req.Version, SupportedMechanisms: []string{"AWS_MSK_IAM"}}, nil, true
+		case *kmsg.SASLAuthenticateRequest:
+			resp := &kmsg.SASLAuthenticateResponse{Version: req.Version, SASLAuthBytes: []byte(`{"version":"2020_10_22"}`)}
+			if !signedWith("right", req.SASLAuthBytes) {
+				resp.ErrorCode = kerr.SaslAuthenticationFailed.Code
+			}
+			return resp, nil, true
+		}
+		return nil, nil, false
+	})
+	from := &sourceFlags{commandConfig: clitest.FileWith(t, "msk.properties",
+		[]byte("security.protocol=SASL_PLAINTEXT\nsasl.mechanism=AWS_MSK_IAM\nbootstrap.servers="+msk.ListenAddrs()[0]))}
+	connect := func(secret string) error {
+		a := &cli.App{Err: io.Discard, Timeout: time.Minute,
+			Environ: []string{"AWS_ACCESS_KEY_ID=id", "AWS_SECRET_ACCESS_KEY=" + secret, "AWS_SESSION_TOKEN=session"}}
+		source, err := connectSource(t.Context(), a, from, "")
+		if err == nil {
+			source.Close()
+		}
+		return err
+	}
+	require.NoError(t, connect("right"))
+	require.ErrorIs(t, connect("wrong"), kerr.SaslAuthenticationFailed)
+	require.ErrorContains(t, connect(""), "AWS_MSK_IAM: set AWS_ACCESS_KEY_ID")
+}

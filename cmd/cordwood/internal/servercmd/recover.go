@@ -1,0 +1,99 @@
+package servercmd
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"strconv"
+	"strings"
+	"time"
+
+	"github.com/spf13/cobra"
+
+	"cordwood/cluster/broker"
+	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/logstore/vfs"
+)
+
+// NewRecoverCommand returns the cluster recover command.
+func NewRecoverCommand(a *cli.App) *cobra.Command {
+	var dir string
+	lost := -1
+	cmd := &cobra.Command{Use: "recover --data DIR", Short: "Recover from the last surviving disk", Args: cli.Takes(0, 0, "no arguments"),
+		Long: `Recover the cluster from one surviving node, after a majority of the voters have permanently lost their disks.
+
+Stop all nodes, and run it on that one. It says which partitions lose records, and asks for their number before it changes
+anything. The node becomes the only voter. Start it, and start those without a disk with empty data directories: they join it and copy
+what it has. Old data directories of the other voters are refused from then on, because together they would be a majority of the
+old cluster.`,
+		RunE: func(cmd *cobra.Command, _ []string) error {
+			if dir == "" {
+				return cli.Usage("name the directory: --data DIR")
+			}
+			return recoverCluster(cmd.Context(), a, dir, lost)
+		}}
+	cmd.Flags().StringVar(&dir, "data", "", "The node's data directory (node.data_dir)")
+	cmd.Flags().IntVar(&lost, "accept-loss", -1, "Number of partitions that may lose records; without it, it is asked for")
+	return cmd
+}
+
+func recoverCluster(ctx context.Context, a *cli.App, dir string, accepted int) (err error) {
+	r, err := broker.PlanRecovery(dir)
+	if errors.Is(err, vfs.ErrLocked) {
+		return &cli.Failure{Code: cli.ExitRefused, Err: fmt.Errorf("%s is in use by a running node", dir), Hint: "stop the node first"}
+	}
+	if err != nil {
+		return fmt.Errorf("recover %s: %w", dir, err)
+	}
+	defer func() { err = errors.Join(err, r.Close()) }()
+	heard := "an unknown time"
+	if !r.LastEntry.IsZero() {
+		heard = r.LastEntry.UTC().Format(time.RFC3339)
+	}
+	fmt.Fprintf(a.Out, "node %d last received metadata from a controller of cluster %s at %s\n", r.NodeID, cli.Dash(r.ClusterID), heard)
+	fmt.Fprintln(a.Out, "later changes to topics, configs, users and ACLs are lost")
+	printPartitions(a, "lost unless another node has kept its disk, because no replica is here", r.Lost)
+	printPartitions(a, "may lack records that were committed without this node", r.Behind)
+	if err := acceptLoss(ctx, a, len(r.Lost)+len(r.Behind), accepted); err != nil {
+		return err
+	}
+	if err := r.Commit(); err != nil {
+		return fmt.Errorf("recover %s: %w", dir, err)
+	}
+	fmt.Fprintf(a.Out, "node %d is now the only voter: start it, then all others, the former voters with empty data directories\n", r.NodeID)
+	return nil
+}
+
+// printPartitions prints a truncated list of partitions.
+func printPartitions(a *cli.App, what string, names []string) {
+	const maxShown = 20
+	if len(names) == 0 {
+		return
+	}
+	more := ""
+	if len(names) > maxShown {
+		more = fmt.Sprintf(" and %d more", len(names)-maxShown)
+	}
+	fmt.Fprintf(a.Out, "%s %s: %s%s\n", cli.Count(len(names), "partition"), what, strings.Join(names[:min(len(names), maxShown)], ", "), more)
+}
+
+// acceptLoss makes the operator confirm the number of partitions that may lose records.
+func acceptLoss(ctx context.Context, a *cli.App, lost, accepted int) error {
+	if accepted >= 0 {
+		if accepted != lost {
+			return cli.NewFailure(cli.ExitRefused, "%s may lose records; --accept-loss says %d: nothing was changed", cli.Count(lost, "partition"),
+				accepted)
+		}
+		return nil
+	}
+	if !cli.Terminal(a.In) {
+		return cli.Usage(fmt.Sprintf("%s may lose records; pass that number with --accept-loss: standard input is not a terminal",
+			cli.Count(lost, "partition")))
+	}
+	fmt.Fprintf(a.Err, "%s may lose records. Type %d to continue: ", cli.Count(lost, "partition"), lost)
+	answer, err := a.ReadLine(ctx)
+	if err == nil && answer != strconv.Itoa(lost) {
+		err = &cli.Failure{Code: cli.ExitUsage, Err: cli.ErrNotConfirmed}
+	}
+	return err
+}
