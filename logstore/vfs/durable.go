@@ -198,12 +198,16 @@ func (d *durable) open(handle int64, name string, was int64, emptied bool) {
 	d.handles[handle] = file
 }
 
+func isBelow(name, dir string) bool {
+	return len(name) > len(dir) && name[len(dir)] == '/' && strings.HasPrefix(name, dir)
+}
+
 // moved returns name after old was renamed to to, for old itself and everything below it.
 func moved(name, old, to string) string {
 	if name == old {
 		return to
 	}
-	if strings.HasPrefix(name, old+"/") {
+	if isBelow(name, old) {
 		return to + name[len(old):]
 	}
 	return name
@@ -211,6 +215,11 @@ func moved(name, old, to string) string {
 
 // move renames old and everything below it.
 func (d *durable) move(old, to string) {
+	if file, isFile := d.names[old]; isFile {
+		delete(d.names, old)
+		d.names[to], file.at = file, to
+		return
+	}
 	next := map[string]*durableFile{}
 	for name, file := range d.names {
 		if file.at = moved(name, old, to); file.at != name {
@@ -254,8 +263,13 @@ func (d *durable) remove(name string, kept int64) {
 
 // forget removes a name and everything below it whose content was deleted.
 func (d *durable) forget(name string) {
+	if file, isFile := d.names[name]; isFile {
+		file.at = ""
+		delete(d.names, name)
+		return
+	}
 	for n, file := range d.names {
-		if n == name || strings.HasPrefix(n, name+"/") {
+		if isBelow(n, name) {
 			file.at = ""
 			delete(d.names, n)
 		}
@@ -264,7 +278,7 @@ func (d *durable) forget(name string) {
 
 // syncDir makes durable what was done in a directory before the mark.
 func (d *durable) syncDir(name string, mark int64) (released []int64) {
-	var open []dirOp
+	open := d.pending[:0]
 	for _, op := range d.pending {
 		if op.id < mark {
 			op.dirs = slices.DeleteFunc(op.dirs, func(dir string) bool { return dir == name })
@@ -308,6 +322,39 @@ func rebasePending(open []dirOp, op dirOp) []dirOp {
 		}
 	}
 	return open
+}
+
+// A summary keeps this many pending operations, and this many more for each file that exists.
+const minPending, pendingPerFile = 1024, 4
+
+// age makes the oldest pending operations durable if there are too many, and returns the numbers of the kept files that they needed.
+// Otherwise a directory that is never synced, such as a cache, would add operations for ever. A real file system also commits them
+// in order without being asked, and later operations never depend on undoing earlier ones.
+func (d *durable) age() (released []int64) {
+	limit := minPending
+	for name := range d.names {
+		if !strings.HasPrefix(name, keptPrefix) {
+			limit += pendingPerFile
+		}
+	}
+	aged := max(0, len(d.pending)-limit)
+	needed := map[string]bool{}
+	for i, op := range d.pending {
+		if i >= aged {
+			needed[keptName(op.kept)] = true
+		} else if op.kept != 0 {
+			released = append(released, op.kept)
+		}
+	}
+	d.pending = slices.Delete(d.pending, 0, aged)
+	for name := range d.names {
+		rest, isKept := strings.CutPrefix(name, keptPrefix)
+		number, _, _ := strings.Cut(rest, "/")
+		if isKept && !needed[keptPrefix+number] {
+			d.forget(name)
+		}
+	}
+	return released
 }
 
 // summary returns a snapshot of the state as journal lines.

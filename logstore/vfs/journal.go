@@ -19,7 +19,7 @@ import (
 const (
 	journalName     = "events"
 	keptDir         = "kept"
-	maxJournalBytes = 16 << 20  // bytes of lines after which a new summary is written
+	minJournalBytes = 128 << 10 // a new summary is written once the lines exceed both this and the last summary
 	maxKept         = 256       // removed files and trees kept for undo
 	maxKeptBytes    = 256 << 20 // their total size
 )
@@ -28,6 +28,8 @@ const (
 // the data directory. To bring back what was removed it must be on the same file system; elsewhere removals count as
 // durable at once. Every line is one write to the page cache, so it survives the process but not the machine. A line
 // follows the operation that it records: a process killed in between leaves too little durable, never too much.
+//
+// Its size is proportional to the files that exist: see durable.age.
 //
 // It sees what goes through Fault. Stores that open their own files are not in it: raft's bolt file and snapshots.
 // DropUnsynced leaves them as they are.
@@ -42,6 +44,7 @@ type Journal struct {
 	file   *os.File
 	state  *durable
 	lines  int64 // bytes since the last summary
+	limit  int64 // of lines
 	handle int64
 	kept   []keptEntry // oldest first
 	keptNo int64
@@ -119,6 +122,7 @@ func (j *Journal) keptPath(n int64) string {
 
 // summarize replaces the journal with a snapshot. The caller holds mu or has exclusive access.
 func (j *Journal) summarize() error {
+	released := j.state.age()
 	b := j.state.summary()
 	name := filepath.Join(j.dir, journalName)
 	if err := os.WriteFile(name+".tmp", b, 0o644); err != nil {
@@ -134,7 +138,16 @@ func (j *Journal) summarize() error {
 	if j.file != nil {
 		err = j.file.Close()
 	}
-	j.file, j.lines = f, 0
+	j.file, j.lines, j.limit = f, 0, max(minJournalBytes, int64(len(b)))
+	return errors.Join(err, j.release(released))
+}
+
+// release deletes kept files that no operation can bring back.
+func (j *Journal) release(numbers []int64) (err error) {
+	for _, n := range numbers {
+		j.kept = slices.DeleteFunc(j.kept, func(k keptEntry) bool { return k.no == n })
+		err = errors.Join(err, os.RemoveAll(j.keptPath(n)))
+	}
 	return err
 }
 
@@ -181,11 +194,8 @@ func (j *Journal) addLocked(kind lineKind, fields ...any) error {
 	if err != nil {
 		return err
 	}
-	for _, n := range released {
-		j.kept = slices.DeleteFunc(j.kept, func(k keptEntry) bool { return k.no == n })
-		err = errors.Join(err, os.RemoveAll(j.keptPath(n)))
-	}
-	if err == nil && j.lines > maxJournalBytes {
+	err = j.release(released)
+	if err == nil && j.lines > j.limit {
 		err = j.summarize()
 	}
 	return err

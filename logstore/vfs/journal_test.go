@@ -341,3 +341,23 @@ func FuzzJournal(f *testing.F) {
 		require.Equal(t, string(d.summary()), string(again.summary()), "a summary says the same")
 	})
 }
+
+func TestJournalIsProportionalToTheFilesThatExist(t *testing.T) {
+	w := watch(t)
+	require.NoError(t, w.fault.MkdirAll(w.at("cache")))
+	require.NoError(t, make1(t, w.fault, w.at("old"), "never synced").Close())
+	require.NoError(t, w.fault.SyncDir(w.data))
+	for i := range 8000 { // in a directory that is never synced
+		name := w.at(fmt.Sprint("cache/chunk-", i))
+		require.NoError(t, make1(t, w.fault, name, "").Close())
+		require.NoError(t, w.fault.Remove(name))
+	}
+	require.NoError(t, make1(t, w.fault, w.at("new"), "").Close())
+	info, err := os.Stat(filepath.Join(w.journal, journalName))
+	require.NoError(t, err)
+	require.Less(t, info.Size(), int64(2*minJournalBytes))
+
+	w.start()
+	require.Len(t, w.drop(CrashLose, 1).Undone, minPending+2*pendingPerFile)
+	require.Equal(t, map[string]string{"cache/": "", "old": ""}, tree(t, OS{}, w.data))
+}
