@@ -222,12 +222,13 @@ func (c *Cluster) Start() error {
 	return nil
 }
 
-// WaitReady waits until every running node is ready, for at most limit.
+// WaitReady waits until every running node is ready, for at most limit. It fails for a node that has exited by itself, unless the
+// caller has since called its Kill, Stop or Wait.
 func (c *Cluster) WaitReady(ctx context.Context, limit time.Duration) error {
 	ctx, cancel := context.WithTimeout(ctx, limit)
 	defer cancel()
 	return c.each(func(n *Node) error {
-		if !n.Running() {
+		if !n.shouldRun() {
 			return nil
 		}
 		return n.WaitReady(ctx)
@@ -259,8 +260,12 @@ func (c *Cluster) each(f func(*Node) error) error {
 }
 
 // Close kills all running nodes and stops the proxies. It leaves the directories to the caller.
+// If GORACE is set, it fails for a data race in the log of a node.
 func (c *Cluster) Close() error {
 	err := c.Kill()
+	if os.Getenv("GORACE") != "" {
+		err = errors.Join(err, c.each((*Node).raceReport))
+	}
 	if c.Edges != nil {
 		err = errors.Join(err, c.Edges.Close())
 	}

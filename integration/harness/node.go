@@ -43,6 +43,7 @@ type Node struct {
 	err        error         // result of Wait; valid after exited
 	parentPipe *os.File      // our end of the pipe; closing it ends the child
 	paused     bool          // from Pause until Resume or the next start
+	dismissed  bool          // the caller has stopped this process, or has waited for its end
 
 	pid atomic.Int64 // of the running process, else 0; readable while a stop holds mu
 }
@@ -105,6 +106,7 @@ func (n *Node) Start() error {
 	}
 	exited := make(chan struct{})
 	n.cmd, n.parentPipe, n.exited, n.paused = cmd, parentPipe, exited, false
+	n.dismissed = false
 	n.pid.Store(int64(cmd.Process.Pid))
 	n.report(cmd.Process.Pid, true)
 	go func() {
@@ -155,6 +157,13 @@ func (n *Node) Running() bool {
 	return n.runningLocked()
 }
 
+// shouldRun reports whether the process runs, or has ended without the caller's knowledge.
+func (n *Node) shouldRun() bool {
+	n.mu.Lock()
+	defer n.mu.Unlock()
+	return n.runningLocked() || n.exited != nil && !n.dismissed
+}
+
 // Pid returns the process id, or 0 if the process does not run.
 func (n *Node) Pid() int {
 	n.mu.Lock()
@@ -174,6 +183,7 @@ func (n *Node) Stop(limit time.Duration) error { return n.end(syscall.SIGTERM, l
 func (n *Node) end(sig syscall.Signal, limit time.Duration) error {
 	n.mu.Lock()
 	defer n.mu.Unlock()
+	n.dismissed = true
 	if !n.runningLocked() {
 		return nil
 	}
@@ -196,6 +206,7 @@ func (n *Node) end(sig syscall.Signal, limit time.Duration) error {
 func (n *Node) Wait(ctx context.Context) (int, error) {
 	n.mu.Lock()
 	cmd, exited := n.cmd, n.exited
+	n.dismissed = true
 	n.mu.Unlock()
 	if exited == nil {
 		return 0, fmt.Errorf("node %d was never started", n.ID)
@@ -280,6 +291,20 @@ func (n *Node) LogTail(lines int) string {
 	}
 	all := strings.Split(strings.TrimRight(string(b), "\n"), "\n")
 	return strings.Join(all[max(0, len(all)-lines):], "\n")
+}
+
+// raceReport returns the race detector's first report in the node's log as an error.
+func (n *Node) raceReport() error {
+	log, err := os.ReadFile(n.LogFile())
+	if errors.Is(err, os.ErrNotExist) {
+		return nil // never started
+	}
+	_, report, found := strings.Cut(string(log), "WARNING: DATA RACE")
+	if !found {
+		return err
+	}
+	report, _, _ = strings.Cut(report, "==================")
+	return fmt.Errorf("node %d has a data race:%s", n.ID, report)
 }
 
 // Reboot writes a new boot id, so that the next start counts as one after a power cut.

@@ -56,12 +56,8 @@ func (o *Cordwood) Start(ctx context.Context) (time.Duration, error) {
 	if err := c.Start(); err != nil {
 		return 0, err
 	}
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
-	defer cancel()
-	for _, n := range c.Nodes { // Cluster.WaitReady would skip a node that has already exited
-		if err := n.WaitReady(ctx); err != nil {
-			return 0, err
-		}
+	if err := c.WaitReady(ctx, time.Minute); err != nil {
+		return 0, err
 	}
 	return time.Since(began), nil
 }
