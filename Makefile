@@ -24,6 +24,15 @@ PAGE    ?=
 MINIO   ?= $(shell command -v minio)
 WEED    ?= $(shell command -v weed)
 FROM_KAFKA ?=
+RUN     ?=
+HALF    ?=
+# RACE=1 builds the nodes with the race detector. While GORACE is set, a report in a node's log fails the test or the torture run.
+ifeq ($(RACE),1)
+export GORACE = atexit_sleep_ms=0
+BUILD = CGO_ENABLED=1 go build -race
+else
+BUILD = go build
+endif
 # Most tests wait for timers, so more of them run at once than there are cores. Vet is left to make lint.
 TAGGED   = go test -tags "hashicorpmetrics integration" -vet=off -count 1 -timeout 90m
 E2E      = -v -target $@ -parallel $(AT_ONCE) -rounds $(ROUNDS) -seed $(SEED)
@@ -49,8 +58,8 @@ help-all: ## list all targets
 	@awk -F ':.*## ' '/^##@ / { printf "\n%s\n", substr($$0, 5) } /^[a-z0-9-]+:.*## / { printf "  %-20s %s\n", $$1, $$2 }' $(MAKEFILE_LIST)
 
 .PHONY: build
-build: ## build bin/cordwood, one static binary
-	go build -buildvcs=false -ldflags "$(LDFLAGS)" -o bin/cordwood ./cmd/cordwood
+build: ## build bin/cordwood, one static binary (RACE=1, also with a target that runs nodes: with the race detector)
+	$(BUILD) -buildvcs=false -ldflags "$(LDFLAGS)" -o bin/cordwood ./cmd/cordwood
 
 .PHONY: install
 install: ## install cordwood into GOBIN
@@ -96,25 +105,33 @@ lint: ## check formatting, vet, run the linters
 
 .PHONY: race
 # The detector makes tests ten times slower. With more packages at once, they would starve each other into timeouts.
-race: ## run the unit tests under the race detector, except exhaustive sequential ones and packages that start no goroutines
-	CGO_ENABLED=1 GOGC=400 go test -vet=off -race -short -p 2 -parallel 8 $$(go list ./... | grep -Evx 'cordwood/($(SEQUENTIAL))')
+race: ## run the unit tests under the race detector, except exhaustive sequential ones and packages that start no goroutines (HALF=0 or 1: every other package)
+	CGO_ENABLED=1 GOGC=400 go test -vet=off -race -short -p 2 -parallel 8 $$(go list ./... | grep -Evx 'cordwood/($(SEQUENTIAL))' \
+	  $(if $(HALF),| awk 'NR % 2 == $(HALF)'))
 
 .PHONY: integration
 integration: ROUNDS = 0
 integration: build ## run real nodes on loopback: every test that does not opt in to another target
 	$(LOOP) -slow-for 15s
 
+.PHONY: loop
+loop: ROUNDS = 0
+loop: build ## run the tests of integration/loops that match RUN=regexp, also those that opt in to another target
+	@grep -ho '^func Test[A-Za-z0-9_]*' integration/loops/*_test.go | cut -c6- | grep -qE '$(or $(firstword $(subst /, ,$(value RUN))),^$$)' || \
+	  { echo "RUN=regexp must match a test of integration/loops" >&2; exit 2; }
+	$(LOOP) -run='$(value RUN)' $(ARGS)
+
 .PHONY: compat
 compat: build ## check that the public surface and the data of every release still work (RECORD=<commit> pins a new one)
-	$(TAGGED) ./integration/compat -record "$(RECORD)"
 	$(LOOP) -run TestReleasedData -record "$(RECORD)"
+	$(TAGGED) ./integration/compat -record "$(RECORD)"
 
 .PHONY: fuzz
 fuzz: ## run every fuzz function (FUZZ_FOR=10s each, FUZZERS="FuzzA FuzzB")
 	tools/fuzz.sh $(FUZZ_FOR) $(FUZZERS)
 
 .PHONY: sample
-sample: build ## run a few of the nemesis tests, mutants and fuzz functions, chosen by SEED
+sample: build ## run a few of the tests of tiered storage and share groups, nemesis tests, mutants and fuzz functions, chosen by SEED
 	tools/sample.sh $(SEED)
 
 ##@ Clients and deployments
@@ -204,18 +221,6 @@ torture-page: ## check the HTML report of torture in a browser (BROWSER=/path/to
 
 ##@ Faults (ROUNDS=n repeats a loop, SEED=n repeats its choices)
 
-.PHONY: kill-loops
-kill-loops: build ## kill -9 the leader, a follower, the controller, all nodes, under load
-	$(LOOP) -run TestKilledNodes
-
-.PHONY: rolling
-rolling: build ## restart one node after another with SIGTERM, under load
-	$(LOOP) -run TestRollingRestart
-
-.PHONY: failover
-failover: build ## measure how soon a killed, cut off or slow node is replaced, and when writes go on
-	$(LOOP) -run 'TestKilledLeader|TestCutOffLeader|TestSlowNode' -slow-for $(SLOW_FOR)
-
 .PHONY: partial-faults
 partial-faults: AT_ONCE = 8
 partial-faults: build ## block a port or link, slow a disk, set a clock wrong: writes must resume and health must name the node (needs root; CASES=regexp,regexp SAMPLE=n)
@@ -231,38 +236,14 @@ nemesis: AT_ONCE = 3
 nemesis: build ## inject each fault of torture into real nodes, and check its effect and the recovery (CASES=regexp)
 	$(TAGGED) ./integration/torture/nemesis $(E2E) -run 'OnRealNodes|TestNodeCutInOneDirection' $(if $(CASES),-run '$(CASES)')
 
-.PHONY: controllers
-controllers: build ## kill and pause controllers while clients create, alter and delete topics through every node
-	$(LOOP) -run TestAdminRequests
-
 .PHONY: coordinator-load
 coordinator-load: build ## kill the coordinator of a million committed offsets; measure until the first correct response
 	$(LOOP) -run TestKilledCoordinatorOfManyOffsets -offsets 1000000
-
-.PHONY: bootstrap
-bootstrap: build ## start five nodes in any order, some with wiped disks: they must form one cluster
-	$(LOOP) -run TestOneCluster
 
 .PHONY: damage
 damage: build ## damage segments, indexes and small files of running and stopped nodes (WITH_JAVA=1 also reads with Kafka's client)
 	$(if $(WITH_JAVA),$(KAFKA) install)
 	$(LOOP) -run 'TestDamagedReplica|TestDamagedSmallFiles|TestCorruption' $(if $(WITH_JAVA),-kafka "$(CURDIR)/$(KAFKA)")
-
-.PHONY: reboot
-reboot: build ## cut the power of all nodes under load; lost records must be reported
-	$(LOOP) -run TestRebootedHost
-
-.PHONY: powerloss
-powerloss: build ## cut the power of all nodes: topics with commit.durability=disk must lose no record and split no transaction
-	$(LOOP) -run TestPowerLoss
-
-.PHONY: disk-loss
-disk-loss: build ## wipe the disk of a node whose vote could then elect a leader without acknowledged records
-	$(LOOP) -run TestNodeThatLostRecords
-
-.PHONY: restored
-restored: build ## restore data directories from older copies; no vote may undo what was acknowledged since
-	$(LOOP) -run 'Restored|TestCopyBeside'
 
 .PHONY: overload
 overload: build ## overload one node with malformed and slow requests; measure the p99 of normal clients
@@ -272,34 +253,13 @@ overload: build ## overload one node with malformed and slow requests; measure t
 descriptors: build ## 18,000 partitions on three nodes with 5,000 file descriptors each
 	$(LOOP) -run TestMorePartitions -partitions 18000 -descriptors 5000
 
-.PHONY: live-changes
-live-changes: build ## change commit rule, durability and replicas under load, killing a node at each step
-	$(LOOP) -run TestLiveChanges
-
 .PHONY: scaling
 scaling: build ## under load, grow from three nodes to five, balance, and decommission two, killing the controller at each step
 	$(LOOP) -run 'TestGrowBalance|TestDecommissionOfDead' -scaling-partitions 120
 
-.PHONY: safety-predictions
-safety-predictions: build ## compare the predictions of topic safety --if-down with what happens
-	$(LOOP) -run TestWhatIf
-
-.PHONY: false-fencing
-false-fencing: build ## fence healthy leaders and kill nodes while they register
-	$(LOOP) -run 'TestLeaderFenced|TestKillsDuring'
-
-.PHONY: diagnostics
-diagnostics: ROUNDS = 1
-diagnostics: build ## a full disk, a lost majority, a foreign volume, damaged files, a killed node: what do the commands and the log say?
-	$(LOOP) -run 'TestHealthNames|TestLostMajority|TestNodeWithVolume|TestDamagedSmallFiles|TestTour'
-
 .PHONY: doctor
 doctor: build ## plant faults one by one: doctor must name each; search debug bundles for secrets
 	$(LOOP) -run 'TestDoctor|TestBundle' -doctor-all
-
-.PHONY: lost-majority
-lost-majority: build ## kill two of three nodes, and compare what the last one and the command line say with golden text
-	$(LOOP) -run TestLostMajority
 
 .PHONY: share-groups
 share-groups: build ## share groups on real nodes: hung consumers, killed leaders and coordinators, power loss, retention, dead letters
@@ -312,8 +272,7 @@ backup-s3: build ## back up to local MinIO and SeaweedFS servers, also through f
 	$(LOOP) -run TestBackupToS3 -minio "$(MINIO)" -weed "$(WEED)"
 
 .PHONY: tiering
-tiering: build ## tiered storage on real nodes, with kills and store faults, in a directory and in MinIO (MINIO=/path/to/minio)
-	@test -n "$(MINIO)" || echo "SKIPPED: the tests with MinIO, such as conda-forge's minio-server: name it with MINIO="
+tiering: build ## tiered storage on real nodes, with kills and store faults, in a directory and in S3 (MINIO=/path/to/minio; without it, a fake S3)
 	$(LOOP) -run TestTier -minio "$(MINIO)"
 
 .PHONY: backup-kafka
@@ -331,11 +290,11 @@ migrate: build ## migrate from a secured Kafka 2.8 and 4.4 under load and faults
 	go run ./integration/tools -migrate -only '$(FROM_KAFKA)' -out .cache/migrate.md
 
 .PHONY: mixed
-mixed: build ## upgrade a cluster of each release node by node under load, with a rollback
-	$(LOOP) -run TestPreviousVersion
+mixed: build ## upgrade a cluster of each release node by node under load, with a rollback (SAMPLE=n: the last release and n others)
+	$(LOOP) -run TestPreviousVersion -sample $(SAMPLE)
 
 .PHONY: soak
-soak: ## run all the loops above for 5 to 20 rounds each
+soak: ## run the loops that kill, restart and damage nodes for 5 to 20 rounds each
 	$(MAKE) kill-loops live-changes ROUNDS=20
 	$(MAKE) rolling ROUNDS=10
 	$(MAKE) reboot damage failover bootstrap controllers ROUNDS=10
@@ -470,6 +429,10 @@ kafka-stop: ## stop it
 
 ##@ Release
 
+.PHONY: release-check
+release-check: ## run every suite that .ci/run omits or samples; takes hours, and resumes at the same commit (ONLY=regexp)
+	tools/release-check.sh '$(value ONLY)'
+
 .PHONY: vuln
 vuln: ## look for known vulnerabilities that the binary can reach
 	tools/vuln.sh
@@ -493,6 +456,39 @@ image-kafka: build bin/shells ## build cordwood:kafka, the replacement for Kafka
 .PHONY: dist
 dist: ## build release tarballs with SHA256SUMS, byte for byte reproducible
 	tools/dist.sh "$(VERSION)" "$(LDFLAGS)"
+
+# Released names for selections of make integration. New tests get no target of their own: use make loop.
+.PHONY: kill-loops rolling failover controllers bootstrap reboot powerloss disk-loss restored
+.PHONY: live-changes safety-predictions false-fencing diagnostics lost-majority
+kill-loops: build
+	$(LOOP) -run TestKilledNodes
+rolling: build
+	$(LOOP) -run TestRollingRestart
+failover: build
+	$(LOOP) -run 'TestKilledLeader|TestCutOffLeader|TestSlowNode' -slow-for $(SLOW_FOR)
+controllers: build
+	$(LOOP) -run TestAdminRequests
+bootstrap: build
+	$(LOOP) -run TestOneCluster
+reboot: build
+	$(LOOP) -run TestRebootedHost
+powerloss: build
+	$(LOOP) -run TestPowerLoss
+disk-loss: build
+	$(LOOP) -run TestNodeThatLostRecords
+restored: build
+	$(LOOP) -run 'Restored|TestCopyBeside'
+live-changes: build
+	$(LOOP) -run TestLiveChanges
+safety-predictions: build
+	$(LOOP) -run TestWhatIf
+false-fencing: build
+	$(LOOP) -run 'TestLeaderFenced|TestKillsDuring'
+diagnostics: ROUNDS = 1
+diagnostics: build
+	$(LOOP) -run 'TestHealthNames|TestLostMajority|TestNodeWithVolume|TestDamagedSmallFiles|TestTour'
+lost-majority: build
+	$(LOOP) -run TestLostMajority
 
 # Released names of renamed targets.
 .PHONY: million crowd spurious amnesia whatif bad-day majority

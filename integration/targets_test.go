@@ -77,7 +77,45 @@ func TestEveryIntegrationTestIsRunByAMakeTarget(t *testing.T) {
 	}
 }
 
+func TestCIOrTheReleaseCheckRunsEveryTest(t *testing.T) {
+	whole := targetsRunWhole(t, "../.ci/run", "../tools/release-suites.txt")
+	// These run the tests without the build tag, those that wait for a flag, and those of other modules.
+	require.Subset(t, whole, []string{"test", "race", "fuzz", "sim-mutants", "torture-page", "check-clients", "examples"})
+	runs := slices.DeleteFunc(testRuns(t), func(run testRun) bool { return !slices.Contains(whole, run.target) })
+	for _, test := range declaredTests(t) {
+		reached := slices.ContainsFunc(runs, func(run testRun) bool { return run.runs(run.pattern, test) })
+		if test.tagged && test.dir != examplesDir && !reached {
+			t.Errorf("%s: nothing runs %s: add its make target to tools/release-suites.txt", test.dir, test.name)
+		}
+	}
+}
+
+func TestTheSampleNamesTestsThatExist(t *testing.T) {
+	script, err := os.ReadFile("../tools/sample.sh")
+	require.NoError(t, err)
+	tests := declaredTests(t)
+	for _, name := range regexp.MustCompile(`Test[A-Z]\w+`).FindAllString(string(script), -1) {
+		require.True(t, slices.ContainsFunc(tests, func(test testDecl) bool { return test.name == name }), name)
+	}
+}
+
+// targetsRunWhole returns the make targets that the files call without sampling them.
+func targetsRunWhole(t *testing.T, files ...string) (targets []string) {
+	for _, file := range files {
+		text, err := os.ReadFile(file)
+		require.NoError(t, err)
+		for _, call := range makeCall.FindAllStringSubmatch(string(text), -1) {
+			if !sampling.MatchString(call[2]) {
+				targets = append(targets, strings.Fields(call[1])...)
+			}
+		}
+	}
+	return targets
+}
+
 var (
+	makeCall     = regexp.MustCompile(`(?m)^[^#\n]*\bmake((?: [a-z][a-z0-9-]*)+)(.*)`)
+	sampling     = regexp.MustCompile(`\b(SAMPLE|HALF|CASES|EXAMPLES|MUTANTS|FUZZERS)=`)
 	makeVariable = regexp.MustCompile(`(?m)^([A-Z0-9]+) *= *(.*)$`)
 	makeRule     = regexp.MustCompile(`^([a-z][a-z0-9%-]*):`)
 	goTest       = regexp.MustCompile(`^\tgo test .*?\./(integration[\w/]*)`)
@@ -98,7 +136,7 @@ func testRuns(t *testing.T) (runs []testRun) {
 			target = rule[1]
 		}
 		command := goTest.FindStringSubmatch(line)
-		if command == nil {
+		if command == nil || target == "loop" { // which runs whatever its caller selects
 			continue
 		}
 		run := testRun{target: target, dir: command[1], tagged: strings.Contains(line, ` integration"`)}

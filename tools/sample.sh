@@ -1,5 +1,6 @@
 #!/usr/bin/env bash
-# Runs a part of the suites that are too long for CI: one nemesis test, two mutants and three fuzz functions. A seed chooses them.
+# Runs a part of the suites that are too long for CI: three fixed tests of tiered storage and share groups and two more, one nemesis
+# test, one mutant and one fuzz function. A seed chooses them.
 # usage: sample.sh SEED
 set -euo pipefail
 cd "$(dirname "$0")/.."
@@ -9,9 +10,20 @@ pick() { # count: prints that many of the lines of standard input
   while read -r line; do echo "$(sha256sum <<<"$seed $line") $line"; done | sort | awk -v count="$1" 'NR <= count { print $NF }'
 }
 
-# The nemesis test mostly waits, but has time limits. So the others run beside it at the lowest priority.
-nice -n 19 make sim-mutants SAMPLE=2 FROM="$seed" fuzz FUZZERS="$(tools/fuzz.sh --list | pick 3 | xargs)" &
+# These need neither an external program nor an idle machine. TestQueueWorkerProcess is only a part of another test.
+opt_in_tests() {
+  grep -hB1 -E 'OptIn\(t, "(tiering|share-groups)"' integration/loops/*_test.go | test_names | grep -vxE "$always|TestQueueWorkerProcess"
+}
+test_names() { sed -nE 's/^func (Test[[:alnum:]]+).*/\1/p'; }
+always='TestTierTakesOverFromTheLastRelease|TestTierRetentionBytesCountsEachRecordOnce|TestShareLeaderKilled'
+
+# The tests of real nodes mostly wait, but have time limits. So the others run beside them at the lowest priority.
+nice -n 19 make sim-mutants SAMPLE=1 FROM="$seed" fuzz FUZZERS="$(tools/fuzz.sh --list | pick 1)" &
+computing=$!
+make nemesis SEED="$seed" CASES="$(test_names <integration/torture/nemesis/real_test.go | pick 1)" &
+nemesis=$!
 status=0
-make nemesis SEED="$seed" CASES="$(sed -nE 's/^func (Test[[:alnum:]]+).*/\1/p' integration/torture/nemesis/real_test.go | pick 1)" || status=$?
-wait $! || status=$?
+make loop SEED="$seed" RUN="^($always|$(opt_in_tests | pick 2 | paste -sd '|' -))\$" || status=$?
+wait "$nemesis" || status=$?
+wait "$computing" || status=$?
 exit "$status"

@@ -20,7 +20,7 @@ import (
 func TestTransferredCoordinatorServesNoStaleOffset(t *testing.T) {
 	e2e.Parallel(t)
 	if !harness.HasEdges() {
-		t.Skip("needs proxies between the nodes")
+		t.Skip("SKIPPED: needs proxies between the nodes")
 	}
 	c := e2e.Start(t, 3, harness.Options{Edges: &harness.EdgeOptions{}, ClusterSettings: []string{"session_timeout: 2m"}})
 	c.CreateTopic("orders", 1, "commit.rule=isr")

@@ -73,7 +73,7 @@ func needNamespaces(t *testing.T) {
 	}
 	why := fmt.Sprintf("NOT TESTED: nodes cut off by nft in network namespaces: %v", missing)
 	if os.Getenv(skipNetns) != "" {
-		t.Skip(why)
+		t.Skip("SKIPPED:", why)
 	}
 	t.Fatalf("%s; set %s=1 to leave it out", why, skipNetns)
 }

@@ -26,7 +26,7 @@ import (
 
 var (
 	casePatterns = flag.String("cases", "", "regular expressions, separated by commas, that select partial faults by name; empty: all")
-	sampleSize   = flag.Int("sample", 0, "run only this many of the selected partial faults, chosen by -seed; 0: all")
+	sampleSize   = flag.Int("sample", 0, "run only this many of the selected partial faults or earlier releases, chosen by -seed; 0: all")
 )
 
 const (

@@ -29,7 +29,7 @@ import (
 // and raises the metadata level. After every restart a partition is reassigned, so both versions apply each other's commands.
 func TestPreviousVersionRunsBesideThisOne(t *testing.T) {
 	e2e.OptIn(t, "mixed")
-	for _, r := range releases {
+	for _, r := range sampledReleases(t) {
 		t.Run(r.commit, func(t *testing.T) {
 			t.Parallel()
 			upgradeFrom(t, r)

@@ -26,6 +26,7 @@ var recordRelease = flag.String("record", "", "let this release write its data d
 // what that release served: at the old metadata level, and after an upgrade and a restart.
 func TestReleasedDataOpens(t *testing.T) {
 	e2e.OptIn(t, "compat")
+	requireListed(t, *recordRelease)
 	for _, r := range releases {
 		t.Run(r.commit, func(t *testing.T) {
 			t.Parallel()

@@ -30,6 +30,37 @@ var releases = []release{
 	{"cae477e", metadata.ShareGroupsLevel},
 }
 
+// requireListed fails unless releases has every recorded release, and the one about to be recorded, if any. An unlisted release's data
+// would be neither recorded nor checked.
+func requireListed(t *testing.T, recording string) {
+	var listed []string
+	for _, r := range releases {
+		listed = append(listed, r.commit)
+	}
+	const fix = "first add the release, with its metadata level, to integration/loops/releases_test.go"
+	if recording != "" {
+		require.Contains(t, listed, recording, fix)
+	}
+	recorded, err := filepath.Glob("../compat/testdata/*/names.txt")
+	require.NoError(t, err)
+	for _, file := range recorded {
+		require.Contains(t, listed, filepath.Base(filepath.Dir(file)), fix)
+	}
+}
+
+// sampledReleases returns all releases, or the last one and as many others as -sample says. Each costs a build.
+func sampledReleases(t *testing.T) []release {
+	if *sampleSize == 0 {
+		return releases
+	}
+	last := len(releases) - 1
+	sample := []release{releases[last]}
+	for _, i := range e2e.Random(t).Perm(last)[:min(last, *sampleSize)] {
+		sample = append(sample, releases[i])
+	}
+	return sample
+}
+
 // options configure a cluster secret, and authentication and ACLs if the release has them.
 func (r release) options(t *testing.T) harness.Options {
 	opt := e2e.WithSASL(t)

@@ -40,7 +40,7 @@ func TestTierHoldsTenTimesTheCapacityOfAllVolumes(t *testing.T) {
 		"storage: { retention_check_interval: 200ms, disk_stop: 32MiB, reserve_file: 4MiB }"
 	c := &tieredCluster{Cluster: e2e.Prepare(t, nodes, harness.Options{Settings: settings, Production: true}), t: t, store: store}
 	if !volumes(t, c.Cluster, volumeBytes) {
-		t.Skip("needs volumes")
+		t.Skip("SKIPPED: needs volumes")
 	}
 	c.StartAll(e2e.LongWait)
 	c.createTiered("orders", partitions, "segment.bytes=4194304")

@@ -95,7 +95,7 @@ func TestTierMirrorWaitsForUploadsOnASmallDisk(t *testing.T) {
 	settings := fmt.Sprintf("tier: { url: %q }\nstorage: { disk_stop: 8MiB, reserve_file: 1MiB }", target.store) + mirrorSettings
 	target.Cluster = e2e.Prepare(t, 1, harness.Options{Production: true, Settings: settings})
 	if !volumes(t, target.Cluster, diskBytes) {
-		t.Skip("needs volumes")
+		t.Skip("SKIPPED: needs volumes")
 	}
 	target.StartAll(e2e.LongWait)
 	target.createTiered("probe", 1) // waits for the store

@@ -22,6 +22,7 @@ import (
 
 	"cordwood/fsm/partition"
 	"cordwood/integration/internal/e2e"
+	"cordwood/integration/internal/fakes3"
 )
 
 // tieredOnS3 is a cluster whose store is MinIO, behind a proxy.
@@ -31,11 +32,22 @@ type tieredOnS3 struct {
 	fault  atomic.Pointer[s3Fault]
 }
 
-func startTieredOnS3(t *testing.T, nodes int, settings ...string) *tieredOnS3 {
-	if _, err := exec.LookPath(*minioBinary); err != nil {
-		t.Skip("SKIPPED: no MinIO")
+// startAnyS3 starts MinIO, or a fake S3 if that is not installed.
+func startAnyS3(t *testing.T) s3Server {
+	if _, err := exec.LookPath(*minioBinary); err == nil {
+		return startMinIO(t)
 	}
-	c := &tieredOnS3{server: startMinIO(t)}
+	t.Log("no MinIO: using a fake S3")
+	fake, err := fakes3.Listen(t.TempDir())
+	require.NoError(t, err)
+	t.Cleanup(func() { require.NoError(t, fake.Close()) })
+	c, err := minio.New(fake.Address(), &minio.Options{Region: "us-east-1"})
+	require.NoError(t, err)
+	return s3Server{c, "http://" + fake.Address()}
+}
+
+func startTieredOnS3(t *testing.T, nodes int, settings ...string) *tieredOnS3 {
+	c := &tieredOnS3{server: startAnyS3(t)}
 	forward := httputil.NewSingleHostReverseProxy(c.server.EndpointURL())
 	forward.ErrorLog = log.New(io.Discard, "", 0)
 	proxy := httptest.NewServer(http.HandlerFunc(func(w http.ResponseWriter, r *http.Request) {
@@ -49,7 +61,7 @@ func startTieredOnS3(t *testing.T, nodes int, settings ...string) *tieredOnS3 {
 		proxy.CloseClientConnections()
 		proxy.Close()
 	})
-	s3 := fmt.Sprintf("s3: { endpoint: %q, credentials_file: %q }", proxy.URL, e2e.SecretFile(t, credentialsText(s3Secret)))
+	s3 := fmt.Sprintf("s3: { endpoint: %q, region: us-east-1, credentials_file: %q }", proxy.URL, e2e.SecretFile(t, credentialsText(s3Secret)))
 	c.tieredCluster = startTieredAt(t, nodes, "s3://backups/tier", append(settings, s3)...)
 	return c
 }

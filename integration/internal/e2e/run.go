@@ -34,9 +34,9 @@ func Parallel(t *testing.T) { t.Parallel() }
 func Exclusive(t *testing.T, reason string) { t.Log("runs alone:", reason) }
 
 // OptIn skips the test unless one of these make targets runs it, because it needs an external program, an idle machine or a long time.
-// It then runs alone, unless it calls Parallel next.
+// It then runs alone, unless it calls Parallel next. make loop runs any test.
 func OptIn(t *testing.T, targets ...string) {
-	if !slices.Contains(targets, *targetFlag) {
+	if *targetFlag != "loop" && !slices.Contains(targets, *targetFlag) {
 		t.Skipf("run make %s, or pass -target %[1]s", targets[0])
 	}
 }

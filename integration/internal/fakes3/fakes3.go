@@ -77,6 +77,9 @@ func Listen(dir string) (*Endpoint, error) {
 	return e, nil
 }
 
+// Address returns the host and port.
+func (e *Endpoint) Address() string { return e.address }
+
 // TierSettings returns the keys of a node's section tier that lead to this endpoint, as the inside of a YAML flow mapping.
 func (e *Endpoint) TierSettings() string {
 	return fmt.Sprintf(`url: "s3://%s", s3: { endpoint: "http://%s", region: local, credentials_file: %q }`, bucket, e.address, e.credentials)
@@ -137,7 +140,7 @@ func isListing(r *http.Request) bool { return r.URL.Query().Has("list-type") }
 // apply executes a request.
 func apply(objects store.Store, r *http.Request, body []byte) (status int, response []byte, err error) {
 	ctx := context.WithoutCancel(r.Context())
-	key := strings.TrimPrefix(r.URL.Path, "/"+bucket+"/")
+	_, key, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/") // the bucket has any name
 	switch {
 	case isListing(r):
 		response, err = list(ctx, objects, r.URL.Query().Get("prefix"))
