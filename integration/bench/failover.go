@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/send"
 	"cordwood/integration/load"
 )
 
@@ -106,12 +107,12 @@ func (f failovers) killed(ctx context.Context, topic string) (took time.Duration
 	if err != nil {
 		return 0, err
 	}
-	defer w.client.Close()
+	defer w.Close()
 	began := time.Now()
 	if err := victim.Kill(); err != nil {
 		return 0, err
 	}
-	if err := w.write(ctx); err != nil {
+	if err := w.Write(ctx, 1); err != nil {
 		return 0, err
 	}
 	took = time.Since(began)
@@ -134,7 +135,7 @@ func (f failovers) reelect(ctx context.Context, topic string) (took time.Duratio
 	if err != nil {
 		return 0, err
 	}
-	defer w.client.Close()
+	defer w.Close()
 	followers := slices.DeleteFunc(slices.Clone(f.c.Nodes), func(n *harness.Node) bool { return n == leader })
 	if err := f.c.Kill(followers...); err != nil {
 		return 0, err
@@ -159,7 +160,7 @@ func (f failovers) reelect(ctx context.Context, topic string) (took time.Duratio
 	if err := leader.Resume(); err != nil {
 		return 0, err
 	}
-	if err := w.write(ctx); err != nil {
+	if err := w.Write(ctx, 1); err != nil {
 		return 0, err
 	}
 	took = time.Since(began)
@@ -176,29 +177,15 @@ func restarted(ctx context.Context, n *harness.Node) error {
 	return n.WaitReady(ctx)
 }
 
-// writer writes to one partition.
-type writer struct {
-	client    *kgo.Client
-	partition int32
-}
-
 // newWriter returns a writer with open connections and acknowledged records.
-func newWriter(ctx context.Context, seeds []string, topic string, partition int32) (*writer, error) {
-	client, err := load.Target{Seeds: seeds, Topic: topic, Acks: -1}.Impatient()
+func newWriter(ctx context.Context, seeds []string, topic string, partition int32) (w send.Writer, err error) {
+	w.Partition = partition
+	w.Client, err = load.Target{Seeds: seeds, Topic: topic, Acks: -1}.Impatient()
 	if err != nil {
-		return nil, err
+		return w, err
 	}
-	w := &writer{client, partition}
-	for range 20 {
-		if err := w.write(ctx); err != nil {
-			client.Close()
-			return nil, err
-		}
+	if err = w.Write(ctx, 20); err != nil {
+		w.Close()
 	}
-	return w, nil
-}
-
-// write writes one record and waits until it is acknowledged.
-func (w *writer) write(ctx context.Context) error {
-	return w.client.ProduceSync(ctx, &kgo.Record{Partition: w.partition, Value: []byte("next")}).FirstErr()
+	return w, err
 }

@@ -1,13 +1,16 @@
 package load
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
-	"sync"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cordwood/integration/harness"
+	"cordwood/integration/internal/send"
 )
 
 // Paced writes n records at a fixed rate, without waiting for acknowledgements. It returns the sorted latencies. They count from the time
@@ -21,41 +24,20 @@ func Paced(ctx context.Context, t Target, perSecond float64, n int) ([]time.Dura
 	if err := warm(ctx, c); err != nil {
 		return nil, err
 	}
-	var (
-		mu     sync.Mutex // guards took and failed
-		took   = make([]time.Duration, 0, n)
-		failed error
-		v      = value()
-		start  = time.Now()
-		timer  = time.NewTimer(0)
-	)
-	defer timer.Stop()
-	<-timer.C
-	for i := range n {
-		due := start.Add(time.Duration(float64(i) / perSecond * float64(time.Second)))
-		timer.Reset(time.Until(due))
-		select {
-		case <-timer.C:
-		case <-ctx.Done():
-			return nil, ctx.Err()
-		}
-		c.Produce(ctx, &kgo.Record{Value: v}, func(_ *kgo.Record, err error) {
-			mu.Lock()
-			defer mu.Unlock()
-			if err != nil {
-				failed = err
-				return
-			}
-			took = append(took, time.Since(due))
-		})
-	}
-	if err := c.Flush(ctx); err != nil {
+	took, failures := make([]time.Duration, n), make([]error, n)
+	v, start := value(), time.Now()
+	err = send.Schedule{Count: n,
+		Due:        func(i int) time.Time { return start.Add(time.Duration(float64(i) / perSecond * float64(time.Second))) },
+		SleepUntil: func(due time.Time) error { return harness.Sleep(ctx, time.Until(due)) },
+	}.Run(ctx, func(i int, due time.Time) bool {
+		c.Produce(ctx, &kgo.Record{Value: v}, func(_ *kgo.Record, err error) { took[i], failures[i] = time.Since(due), err })
+		return true
+	})
+	if err := cmp.Or(err, c.Flush(ctx)); err != nil {
 		return nil, err
 	}
-	mu.Lock()
-	defer mu.Unlock()
-	if failed != nil {
-		return nil, fmt.Errorf("produce to %s: %w", t.Topic, failed)
+	if err := cmp.Or(failures...); err != nil {
+		return nil, fmt.Errorf("produce to %s: %w", t.Topic, err)
 	}
 	slices.Sort(took)
 	return took, nil

@@ -20,12 +20,13 @@ import (
 	"cordwood/transport/client"
 )
 
-// bench starts clusters for the benchmarks that run one at a time.
+// bench starts clusters and runs jobs on them.
 type bench struct {
 	options
-	keys   keyStore      // zero: no TLS listener
-	proxy  systems.Proxy // nil: the nodes connect directly
-	topics int
+	keys     keyStore      // zero: no TLS listener
+	proxy    systems.Proxy // nil: the nodes connect directly
+	topics   int
+	failures []error
 
 	kafkaProperties, cordwoodSettings string // more lines for the configuration of new clusters
 }
@@ -40,6 +41,7 @@ type cluster struct {
 	dir      string
 	nodes    []*harness.Node // of Cordwood
 	profiled []*harness.Node
+	reclaims bool // the topics of each job are deleted after it, which also ends their write-back
 }
 
 // onKafka calls f with a new Kafka cluster, and removes that afterwards.
@@ -54,33 +56,22 @@ func (b *bench) onKafka(ctx context.Context, f func(cluster) error) (err error) 
 	return f(cluster{system: kafka, dir: kafka.Dir})
 }
 
-// onCordwood is onKafka for a build and commit rule of Cordwood.
-func (b *bench) onCordwood(ctx context.Context, who subject, f func(cluster) error) (err error) {
+// onCluster is onKafka for any system.
+func (b *bench) onCluster(ctx context.Context, who subject, f func(cluster) error) (err error) {
+	if who.isKafka() {
+		return b.onKafka(ctx, f)
+	}
 	ours := &systems.Cordwood{Binary: who.binary, Dir: filepath.Join(b.dir, "cordwood"), KeyStore: b.keys.file, Proxy: b.proxy,
 		Pprof: b.fixedRate.profiles != "", Settings: b.cordwoodSettings}
 	defer func() { err = errors.Join(err, ours.Stop(), os.RemoveAll(ours.Dir)) }()
 	if _, err := ours.Start(ctx); err != nil {
-		return fmt.Errorf("%s: %w", who, err)
+		return err
 	}
 	c := cluster{system: ours, subject: who, dir: ours.Dir, nodes: ours.Nodes()}
 	if ours.Pprof {
 		c.profiled = ours.Nodes()
 	}
 	return f(c)
-}
-
-// inTurns calls f with a new cluster of each Cordwood subject in each round. Rounds count from 1.
-func (b *bench) inTurns(ctx context.Context, subjects []subject, f func(c cluster, round int) error) error {
-	order := slices.Clone(subjects)
-	for round := range b.fixedRate.repeat {
-		for _, who := range order {
-			if err := b.onCordwood(ctx, who, func(c cluster) error { return f(c, round+1) }); err != nil {
-				return err
-			}
-		}
-		slices.Reverse(order) // so that a drift of the machine favours nobody
-	}
-	return nil
 }
 
 // warmMemory fills the page cache, unless -cold is set.

@@ -98,8 +98,8 @@ type distanceBench struct {
 	results distanceResults
 }
 
-// distance measures one partition whose replicas are far apart while its clients are not, and prints the results, also those before an
-// error. One cluster runs at a time, for all rows and round-trip times: only the delay of the proxy changes.
+// distance measures one partition whose replicas are far apart while its clients are not, and prints the results.
+// One cluster serves all rows and round-trip times: only the delay of the proxy changes.
 func distance(ctx context.Context, opt options, p plan) (err error) {
 	b := &distanceBench{bench: bench{options: opt}, results: distanceResults{}}
 	if b.plan, err = opt.distance.plan(opt.fixedRate.rows, p.subjects()); err != nil {
@@ -115,36 +115,22 @@ func distance(ctx context.Context, opt options, p plan) (err error) {
 	if b.probe, err = delay.NewProbe(b.delay); err != nil {
 		return err
 	}
-	if p.kafka {
-		err = b.onKafka(ctx, func(c cluster) error { return b.runKafka(ctx, c) })
+	all := suite{oneCluster: true, warmJVM: func(c cluster) { b.fail("Kafka, warm-up", b.warmJVM(ctx, c)) }}
+	for _, row := range b.plan.rows {
+		for _, roundTrip := range b.plan.roundTrips {
+			all.jobs = append(all.jobs, b.job(row, roundTrip))
+		}
 	}
-	if err == nil {
-		err = b.inTurns(ctx, p.cordwood, func(c cluster, round int) error { return b.runRound(ctx, c, round) })
-	}
+	err = b.runSuite(ctx, p, all)
 	if err := errors.Join(err, printDistance(os.Stdout, b.plan, b.results)); err != nil || !plotted {
 		return err
 	}
 	return os.WriteFile(opt.fixedRate.svg, plotDistance(b.plan, b.results), 0o644)
 }
 
-func (b *distanceBench) runKafka(ctx context.Context, c cluster) error {
-	if err := b.warmJVM(ctx, c); err != nil {
-		return fmt.Errorf("%s, warm-up: %w", c.subject, err)
-	}
-	for round := range b.fixedRate.repeat {
-		if err := b.runRound(ctx, c, round+1); err != nil {
-			return err
-		}
-	}
-	return nil
-}
-
 // warmJVM sends requests without delay, because the JIT compiler goes by the number of calls. Most of the time goes to small requests.
 func (b *distanceBench) warmJVM(ctx context.Context, c cluster) error {
 	total := b.fixedRate.jvmWarmup
-	if total == 0 {
-		return nil
-	}
 	fmt.Fprintf(os.Stderr, "%s: warm-up\n", c.subject)
 	topic, err := b.createTopic(ctx, c, 1, 3)
 	if err != nil {
@@ -163,23 +149,15 @@ func (b *distanceBench) warmJVM(ctx context.Context, c cluster) error {
 	return deleteTopics(ctx, c)
 }
 
-func (b *distanceBench) runRound(ctx context.Context, c cluster, round int) error {
-	for _, row := range b.plan.rows {
-		for _, roundTrip := range b.plan.roundTrips {
-			cell := distanceCell{row, roundTrip, c.subject}
-			name := fmt.Sprintf("%s at %s: %s, run %d", row, axisLabel(roundTrip), c.subject, round)
-			r, err := b.runCell(ctx, c, cell, round)
-			if err != nil {
-				return fmt.Errorf("%s: %w", name, err)
-			}
-			fmt.Fprintf(os.Stderr, "%s: %s; probed round trip %s ms\n", name, r.format(row), millis(r.probed))
+func (b *distanceBench) job(row string, roundTrip time.Duration) job {
+	return job{name: row + " at " + axisLabel(roundTrip), run: func(ctx context.Context, t targetTrial) (string, error) {
+		cell := distanceCell{row, roundTrip, t.subject}
+		r, err := b.runCell(ctx, t.cluster, cell, t.round)
+		if err == nil {
 			b.results[cell] = append(b.results[cell], r)
-			if err := deleteTopics(ctx, c); err != nil {
-				return fmt.Errorf("%s: %w", name, err)
-			}
 		}
-	}
-	return nil
+		return fmt.Sprintf("%s; probed round trip %s ms", r.format(row), millis(r.probed)), err
+	}}
 }
 
 // runCell prepares a new topic without delay, and measures it with delay.

@@ -15,6 +15,7 @@ import (
 
 	"cordwood/integration/harness"
 	"cordwood/integration/internal/delay"
+	"cordwood/integration/internal/send"
 	"cordwood/integration/internal/wait"
 	"cordwood/integration/load"
 	"cordwood/transport/client"
@@ -43,10 +44,10 @@ type producers struct {
 	fail    context.CancelCauseFunc
 }
 
-// withProducers connects n producers and calls send, whose context ends when a record fails. It returns the size of the values that send
+// withProducers connects n producers and calls produce, whose context ends when a record fails. It returns the size of the values that it
 // wrote, once all are acknowledged and the partition has grown by exactly these records.
 func withProducers(ctx context.Context, to destination, n int, opts []kgo.Opt,
-	send func(context.Context, *producers) error) (int64, error) {
+	produce func(context.Context, *producers) error) (int64, error) {
 	ctx, fail := context.WithCancelCause(ctx)
 	defer fail(nil)
 	p := &producers{fail: fail}
@@ -69,7 +70,7 @@ func withProducers(ctx context.Context, to destination, n int, opts []kgo.Opt,
 	if err != nil {
 		return 0, err
 	}
-	err = send(ctx, p)
+	err = produce(ctx, p)
 	if err == nil {
 		err = parallel(n, func(i int) error { return p.clients[i].Flush(ctx) })
 	}
@@ -109,17 +110,14 @@ func commitLatency(ctx context.Context, to destination, n, rate int, d time.Dura
 	latencies := make([]time.Duration, len(offsets))
 	bytes, err := withProducers(ctx, to, n, []kgo.Opt{kgo.ProducerLinger(0)}, func(ctx context.Context, p *producers) error {
 		start := time.Now()
-		for i, offset := range offsets {
-			due := start.Add(offset)
-			if err := errors.Join(timer.SleepUntil(due), ctx.Err()); err != nil {
-				return err
-			}
+		dueAt := func(i int) time.Time { return start.Add(offsets[i]) }
+		return send.Schedule{Count: len(offsets), Due: dueAt, SleepUntil: timer.SleepUntil}.Run(ctx, func(i int, due time.Time) bool {
 			p.clients[i%n].Produce(ctx, &kgo.Record{Value: recordValue}, func(r *kgo.Record, err error) {
 				latencies[i] = time.Since(due)
 				p.done(r, err)
 			})
-		}
-		return nil
+			return true
+		})
 	})
 	if err != nil {
 		return distanceResult{}, err

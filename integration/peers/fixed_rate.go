@@ -11,70 +11,37 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
-// fixedRate measures every scenario of the plan on every system, and prints the results, also those before an error.
-//
-// Only one cluster runs at a time, because an idle Kafka uses a noticeable share of two cores. Kafka comes first and keeps its warm JVMs
-// for all scenarios. Cordwood gets a new cluster for each run. The data of a run is deleted before the next, which also ends its
-// write-back.
-func fixedRate(ctx context.Context, opt options, p plan) error {
-	b := &fixedRateBench{bench: bench{options: opt}}
-	var err error
+// fixedRate measures every scenario of the plan on every system, and prints the results.
+func fixedRate(ctx context.Context, opt options, p plan) (err error) {
+	b := &bench{options: opt}
 	if b.keys, err = newKeyStore(opt.dir); err != nil {
 		return err
 	}
-	if p.kafka {
-		err = b.onKafka(ctx, func(c cluster) error { return b.runKafka(ctx, c, p.scenarios) })
+	var results []result
+	jobOf := func(s scenario) job {
+		return job{name: s.String(), run: func(ctx context.Context, t targetTrial) (string, error) {
+			r, err := b.runTrial(ctx, t.cluster, trial{s, t.subject, t.round})
+			if err == nil && t.round > 0 {
+				results = append(results, r)
+			}
+			return fmt.Sprintf("p50 %s, p99 %s, p99.9 %s ms; broker CPU %.2f s", millis(r.p50), millis(r.p99), millis(r.p999), r.cpu.Seconds()), err
+		}}
 	}
-	if err == nil {
-		err = b.runCordwood(ctx, p)
+	all := suite{warmJVM: func(c cluster) { // the JIT compiler must have seen the code paths of every workload
+		distinct := slices.CompactFunc(slices.Clone(p.scenarios), func(a, b scenario) bool { return a.name == b.name })
+		for _, s := range distinct {
+			s.duration, s.replay = b.fixedRate.jvmWarmup/time.Duration(len(distinct)), false
+			b.runJobs(ctx, c, 0, jobOf(s))
+		}
+	}}
+	for _, s := range p.scenarios {
+		all.jobs = append(all.jobs, jobOf(s))
 	}
-	if err := errors.Join(err, printFixedRate(os.Stdout, p.scenarios, b.results)); err != nil || opt.fixedRate.svg == "" {
+	err = b.runSuite(ctx, p, all)
+	if err := errors.Join(err, printFixedRate(os.Stdout, p.scenarios, results)); err != nil || opt.fixedRate.svg == "" {
 		return err
 	}
-	return os.WriteFile(opt.fixedRate.svg, plot(p.scenarios, b.results), 0o644)
-}
-
-type fixedRateBench struct {
-	bench
-	results []result
-}
-
-func (b *fixedRateBench) runKafka(ctx context.Context, c cluster, scenarios []scenario) error {
-	run := func(t trial) error {
-		if err := b.measure(ctx, c, t); err != nil {
-			return err
-		}
-		return deleteTopics(ctx, c)
-	}
-	// The JIT compiler must have seen the code paths of every workload.
-	distinct := slices.CompactFunc(slices.Clone(scenarios), func(a, b scenario) bool { return a.name == b.name })
-	for _, s := range distinct {
-		s.duration, s.replay = b.fixedRate.jvmWarmup/time.Duration(len(distinct)), false
-		if s.duration == 0 {
-			break
-		}
-		if err := run(trial{scenario: s}); err != nil {
-			return err
-		}
-	}
-	for _, s := range scenarios {
-		for round := range b.fixedRate.repeat {
-			if err := run(trial{scenario: s, round: round + 1}); err != nil {
-				return err
-			}
-		}
-	}
-	return nil
-}
-
-func (b *fixedRateBench) runCordwood(ctx context.Context, p plan) error {
-	for _, s := range p.scenarios {
-		err := b.inTurns(ctx, p.cordwood, func(c cluster, round int) error { return b.measure(ctx, c, trial{s, c.subject, round}) })
-		if err != nil {
-			return err
-		}
-	}
-	return nil
+	return os.WriteFile(opt.fixedRate.svg, plot(p.scenarios, results), 0o644)
 }
 
 // trial is one run of a scenario on one system.
@@ -84,29 +51,7 @@ type trial struct {
 	round    int // from 1; 0 only warms the JVM
 }
 
-func (t trial) String() string {
-	if t.round == 0 {
-		return fmt.Sprintf("%s: %s, warm-up", t.scenario, t.subject)
-	}
-	return fmt.Sprintf("%s: %s, run %d", t.scenario, t.subject, t.round)
-}
-
-// measure runs a trial on new topics and keeps its result.
-func (b *fixedRateBench) measure(ctx context.Context, c cluster, t trial) error {
-	fmt.Fprintln(os.Stderr, t)
-	r, err := b.runTrial(ctx, c, t)
-	if err != nil {
-		return fmt.Errorf("%s: %w", t, err)
-	}
-	if t.round > 0 {
-		fmt.Fprintf(os.Stderr, "  p50 %s, p99 %s, p99.9 %s ms; broker CPU %.2f s\n",
-			millis(r.p50), millis(r.p99), millis(r.p999), r.cpu.Seconds())
-		b.results = append(b.results, r)
-	}
-	return nil
-}
-
-func (b *fixedRateBench) runTrial(ctx context.Context, c cluster, t trial) (result, error) {
+func (b *bench) runTrial(ctx context.Context, c cluster, t trial) (result, error) {
 	s := t.scenario
 	topic, err := b.createTopic(ctx, c, s.partitions, 3)
 	if err != nil {

@@ -34,59 +34,32 @@ type searchResult struct {
 // searchResults holds the result of each round.
 type searchResults map[searchCell][]searchResult
 
-type highestRateBench struct {
-	bench
-	results searchResults
-}
-
-// highestRate searches, for every scenario and system, for the highest rate whose p99 stays under p99Limit. It prints the results, also
-// those before an error. The steps of a search share a topic and its clients; each begins when the last one's records are consumed.
+// highestRate searches, for every scenario and system, for the highest rate whose p99 stays under p99Limit. It prints the results.
+// The steps of a search share a topic and its clients; each begins when the last one's records are consumed.
 func highestRate(ctx context.Context, opt options, p plan) (err error) {
 	if slices.ContainsFunc(p.scenarios, func(s scenario) bool { return s.replay }) {
 		return errors.New("-highest-rate cannot run the workload replay")
 	}
-	b := &highestRateBench{bench: bench{options: opt}, results: searchResults{}}
+	b, results := &bench{options: opt}, searchResults{}
 	if b.keys, err = newKeyStore(opt.dir); err != nil {
 		return err
 	}
-	if p.kafka {
-		err = b.onKafka(ctx, func(c cluster) error { return b.runKafka(ctx, c, p.scenarios) })
-	}
-	for _, s := range p.scenarios {
-		if err == nil {
-			err = b.inTurns(ctx, p.cordwood, func(c cluster, round int) error { return b.search(ctx, c, trial{s, c.subject, round}, 0) })
-		}
-	}
-	return errors.Join(err, printHighestRate(os.Stdout, p, b.results))
-}
-
-// runKafka warms the JVMs on the topic of each search, because creating and deleting 1,000 partitions takes Kafka as long as a search.
-// The later searches run code that is mostly compiled already.
-func (b *highestRateBench) runKafka(ctx context.Context, c cluster, scenarios []scenario) error {
+	// The JVMs are warmed on the topic of each search, because creating and deleting 1,000 partitions takes Kafka as long as a search.
 	warmup := b.fixedRate.jvmWarmup
-	for _, s := range scenarios {
-		for round := range b.fixedRate.repeat {
-			if err := b.search(ctx, c, trial{s, c.subject, round + 1}, warmup); err != nil {
-				return err
-			}
-			if err := deleteTopics(ctx, c); err != nil {
-				return err
-			}
-			warmup = b.fixedRate.jvmWarmup / 3
-		}
+	var jobs []job
+	for _, s := range p.scenarios {
+		jobs = append(jobs, job{name: s.title, run: func(ctx context.Context, t targetTrial) (string, error) {
+			err := b.search(ctx, t.cluster, trial{s, t.subject, t.round}, warmup, results)
+			warmup = b.fixedRate.jvmWarmup / 3 // later searches run code that is mostly compiled already
+			return "done", err
+		}})
 	}
-	return nil
+	err = b.runSuite(ctx, p, suite{jobs: jobs})
+	return errors.Join(err, printHighestRate(os.Stdout, p, results))
 }
 
-// search runs one search on a new topic and keeps its result.
-func (b *highestRateBench) search(ctx context.Context, c cluster, t trial, jvmWarmup time.Duration) (err error) {
-	name := fmt.Sprintf("%s: %s, run %d", t.scenario.title, t.subject, t.round)
-	fmt.Fprintln(os.Stderr, name)
-	defer func() {
-		if err != nil {
-			err = fmt.Errorf("%s: %w", name, err)
-		}
-	}()
+// search runs one search on a new topic and adds its result.
+func (b *bench) search(ctx context.Context, c cluster, t trial, jvmWarmup time.Duration, results searchResults) error {
 	topic, err := b.createTopic(ctx, c, t.scenario.partitions, 3)
 	if err != nil {
 		return err
@@ -101,7 +74,7 @@ func (b *highestRateBench) search(ctx context.Context, c cluster, t trial, jvmWa
 		return err
 	}
 	defer live.close()
-	if jvmWarmup > 0 {
+	if c.subject.isKafka() && jvmWarmup > 0 {
 		if _, err := live.run(ctx, warmup.rate, jvmWarmup); err != nil {
 			return err
 		}
@@ -111,7 +84,7 @@ func (b *highestRateBench) search(ctx context.Context, c cluster, t trial, jvmWa
 		return err
 	}
 	cell := searchCell{t.scenario, t.subject}
-	b.results[cell] = append(b.results[cell], found)
+	results[cell] = append(results[cell], found)
 	if len(c.profiled) == 0 || found.passed == 0 {
 		return nil
 	}

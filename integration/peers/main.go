@@ -2,11 +2,7 @@
 // prints the results with their ratios. The first round warms the JVM and is ignored. Each failover restarts a node with a cold JVM,
 // so failovers are measured after all rounds of load.
 //
-// contender.round measures one of the two in one round. What it needs of a cluster is systems.System.
-//
-// The fixed-rate workloads (workloads.go) follow on clusters of their own, and have a table of their own; see fixed_rate.go. More
-// benchmarks run only on request: -distance (distance.go), -highest-rate (highest_rate.go), -share-groups (share.go) and -tiering
-// (tiering.go).
+// modes.go lists what else it can measure, and runner.go runs the jobs of each mode.
 package main
 
 import (
@@ -20,7 +16,7 @@ import (
 	"os/exec"
 	"os/signal"
 	"path/filepath"
-	"runtime/debug"
+	"slices"
 	"syscall"
 	"text/tabwriter"
 	"time"
@@ -30,25 +26,22 @@ import (
 )
 
 type options struct {
-	binary, kafka, dir string
-	bytes              int64
-	count, rounds      int
-	warmup             int
-	latencyOnly, short bool
-	cold               bool // don't fill the page cache first
+	mode                      mode
+	binary, kafka, kfake, dir string
+	bytes                     int64
+	count, rounds             int
+	warmup                    int
+	short                     bool
+	cold                      bool // don't fill the page cache first
 
-	txnOnly              bool
 	txnWarmup, txnSample time.Duration // of transaction latency
 	openTxns             int
 
-	fixedRateOnly bool
-	fixedRate     fixedRateOptions
+	fixedRate fixedRateOptions
 
-	distanceOnly, highestRateOnly bool
-	distance                      distanceOptions
+	distance distanceOptions
 
-	shareGroupsOnly, tieringOnly bool
-	failoverPartitions           int // of -tiering
+	failoverPartitions int // of -tiering
 }
 
 func main() {
@@ -70,18 +63,10 @@ func main() {
 	flag.IntVar(&opt.count, "count", 5000, "records that the synchronous producer sends in each round")
 	flag.IntVar(&opt.warmup, "warmup", 10000, "unmeasured requests before those, so that the JVM has compiled the request path")
 	flag.IntVar(&opt.rounds, "rounds", 3, "number of rounds; the first one is ignored")
-	only := flag.Bool("assignors", false, "only compare how fast the partitions of consumer groups are shared out; starts no node")
-	start := flag.Bool("startup", false, "only compare cordwood dev, Kafka and kfake from their start to the first record in a group")
-	kfake := flag.String("kfake", ".cache/kfake", "path of the kfake binary, for -startup")
-	flag.BoolVar(&opt.latencyOnly, "latency", false, "only measure the synchronous producer")
-	flag.BoolVar(&opt.txnOnly, "transactions", false, "only measure the synchronous producer and transactions")
+	flag.StringVar(&opt.kfake, "kfake", ".cache/kfake", "path of the kfake binary, for -startup")
 	flag.BoolVar(&opt.cold, "cold", false, "do not fill the page cache first")
-	flag.BoolVar(&opt.fixedRateOnly, "fixed-rate", false, "only measure the fixed-rate workloads")
-	flag.BoolVar(&opt.distanceOnly, "distance", false, "only measure replication between nodes that are far apart")
-	flag.BoolVar(&opt.highestRateOnly, "highest-rate", false, "only search for the highest rate with an end-to-end p99 under 100 ms")
-	flag.BoolVar(&opt.shareGroupsOnly, "share-groups", false, "only measure share groups")
-	flag.BoolVar(&opt.tieringOnly, "tiering", false, "only measure tiered storage")
 	flag.IntVar(&opt.failoverPartitions, "partitions", 0, "partitions in the row failover of -tiering (default 10,000; -short: 100)")
+	registerModes(flag.CommandLine)
 	opt.fixedRate.register(flag.CommandLine)
 	opt.distance.register(flag.CommandLine)
 	flag.Parse()
@@ -97,15 +82,7 @@ func main() {
 		os.Exit(2)
 	}
 	ctx, stop := signal.NotifyContext(context.Background(), os.Interrupt, syscall.SIGTERM)
-	var err error
-	switch {
-	case *only:
-		err = assignors(ctx, os.Stdout, opt.kafka)
-	case *start:
-		err = startup(ctx, os.Stdout, opt, *kfake)
-	default:
-		err = run(ctx, opt)
-	}
+	err := run(ctx, opt)
 	stop()
 	if err != nil {
 		fmt.Fprintln(os.Stderr, "peers:", err)
@@ -114,11 +91,11 @@ func main() {
 }
 
 func run(ctx context.Context, opt options) error {
+	if opt.mode.standalone != nil {
+		return opt.mode.standalone(ctx, opt)
+	}
 	if opt.rounds < 2 {
 		return errors.New("-rounds must be at least 2, because the first round is ignored")
-	}
-	if opt.latencyOnly && opt.txnOnly || opt.fixedRateOnly && (opt.latencyOnly || opt.txnOnly) {
-		return errors.New("-latency, -transactions and -fixed-rate exclude each other")
 	}
 	plan, err := opt.fixedRate.plan(opt.binary)
 	if err != nil {
@@ -127,24 +104,7 @@ func run(ctx context.Context, opt options) error {
 	if err := opt.checkPaths(); err != nil {
 		return err
 	}
-	benchmark := fixedRate
-	switch {
-	case opt.distanceOnly:
-		benchmark = distance
-	case opt.highestRateOnly:
-		benchmark = highestRate
-	case opt.shareGroupsOnly:
-		benchmark = shareGroups
-	case opt.tieringOnly:
-		benchmark = tiering
-	case !opt.fixedRateOnly:
-		if err := inTempDir(opt, func(opt options) error { return compare(ctx, opt) }); err != nil || opt.latencyOnly || opt.txnOnly {
-			return err
-		}
-	}
-	// With its small heap the client would collect garbage many times a second, on the cores that it shares with the brokers.
-	defer debug.SetGCPercent(debug.SetGCPercent(400))
-	return inTempDir(opt, func(opt options) error { return benchmark(ctx, opt, plan) })
+	return inTempDir(opt, func(opt options) error { return opt.mode.run(ctx, opt, plan) })
 }
 
 // checkPaths finds a mistyped path at once, instead of minutes into the run.
@@ -169,8 +129,8 @@ func inTempDir(opt options, f func(options) error) error {
 	return errors.Join(f(opt), os.RemoveAll(opt.dir))
 }
 
-// compare runs both clusters side by side, and prints the table of measures.
-func compare(ctx context.Context, opt options) (err error) {
+// compare runs both clusters side by side, and prints the table of measures. only selects kinds of phases.
+func compare(ctx context.Context, opt options, only ...string) (err error) {
 	if !opt.cold {
 		fmt.Fprintln(os.Stderr, "filling the page cache")
 		if err := load.WarmMemory(opt.dir); err != nil {
@@ -179,7 +139,8 @@ func compare(ctx context.Context, opt options) (err error) {
 	}
 	both := [2]*contender{
 		{name: "Kafka", system: &systems.Kafka{Script: opt.kafka, Dir: filepath.Join(opt.dir, "kafka")}},
-		{name: "Cordwood", system: &systems.Cordwood{Binary: opt.binary, Dir: filepath.Join(opt.dir, "cordwood")}},
+		{name: "Cordwood", subject: subject{rule: "isr"},
+			system: &systems.Cordwood{Binary: opt.binary, Dir: filepath.Join(opt.dir, "cordwood")}},
 	}
 	for _, c := range both {
 		defer func() { err = errors.Join(err, c.system.Stop()) }()
@@ -187,65 +148,39 @@ func compare(ctx context.Context, opt options) (err error) {
 			return fmt.Errorf("%s: %w", c.name, err)
 		}
 	}
-	// Latencies come first: the loads leave thousands of idle partitions, and a Kafka follower visits each of them for every Fetch request.
-	phases := []func(context.Context, options, [2]*contender) error{latencies, transactions, loads, txnFailovers, failovers}
-	switch {
-	case opt.latencyOnly:
-		phases = phases[:1]
-	case opt.txnOnly:
-		phases = append(phases[:2], txnFailovers)
-	}
-	for _, phase := range phases {
-		if err := phase(ctx, opt, both); err != nil {
-			return err
+	b := &bench{options: opt}
+	for _, phase := range phases(ctx, opt) {
+		if len(only) > 0 && !slices.Contains(only, phase.kind) {
+			continue
 		}
-	}
-	return print(os.Stdout, both[0], both[1])
-}
-
-func latencies(ctx context.Context, opt options, both [2]*contender) error {
-	for round := range opt.rounds {
-		for _, c := range both {
-			if err := c.latency(ctx, opt, round > 0); err != nil {
-				return fmt.Errorf("%s, latency: %w", c.name, err)
+		for round := phase.first; round < phase.end && len(b.failures) == 0; round++ {
+			for _, c := range both {
+				run := func(context.Context, targetTrial) (string, error) { return "done", phase.run(c, round) }
+				b.runJobs(ctx, cluster{subject: c.subject}, round, job{name: phase.name, run: run})
 			}
 		}
 	}
-	return nil
+	return errors.Join(print(os.Stdout, both[0], both[1]), errors.Join(b.failures...), ctx.Err())
 }
 
-func loads(ctx context.Context, opt options, both [2]*contender) error {
-	for round := range opt.rounds {
-		for _, c := range both {
-			fmt.Fprintf(os.Stderr, "round %d of %d: %s\n", round+1, opt.rounds, c.name)
-			if err := c.round(ctx, opt, round > 0); err != nil {
-				return fmt.Errorf("%s, round %d: %w", c.name, round+1, err)
-			}
-		}
-	}
-	return nil
+// phase is a part of compare. Round 0 is ignored.
+type phase struct {
+	kind, name string
+	first, end int // rounds
+	run        func(c *contender, round int) error
 }
 
-func txnFailovers(ctx context.Context, opt options, both [2]*contender) error {
-	for _, c := range both {
-		if err := c.txnFailover(ctx, opt.openTxns); err != nil {
-			return fmt.Errorf("%s, killed transaction coordinator: %w", c.name, err)
-		}
+// phases begins with the latencies: the loads leave thousands of idle partitions, and a Kafka follower visits each in every Fetch request.
+func phases(ctx context.Context, opt options) []phase {
+	return []phase{
+		{"latency", "latency", 0, opt.rounds, func(c *contender, round int) error { return c.latency(ctx, opt, round > 0) }},
+		{"txn", "transaction latency", 1, 2, func(c *contender, _ int) error { return c.txnLatencies(ctx, opt) }},
+		{"txn", "transaction throughput", 0, opt.rounds, func(c *contender, round int) error { return c.txnThroughput(ctx, opt.bytes/2, round) }},
+		{"load", "load", 0, opt.rounds, func(c *contender, round int) error { return c.round(ctx, opt, round > 0) }},
+		{"txn", "killed transaction coordinator", 1, 2, func(c *contender, _ int) error { return c.txnFailover(ctx, opt.openTxns) }},
+		{"load", "killed leader", 1, opt.rounds, func(c *contender, _ int) error { return c.failover(ctx, mGap) }},
+		{"load", "killed controller", 1, opt.rounds, func(c *contender, _ int) error { return c.failover(ctx, mGapController) }},
 	}
-	return nil
-}
-
-func failovers(ctx context.Context, opt options, both [2]*contender) error {
-	for range opt.rounds - 1 {
-		for _, c := range both {
-			for _, controller := range []bool{false, true} {
-				if err := c.failover(ctx, controller); err != nil {
-					return fmt.Errorf("%s, killed leader: %w", c.name, err)
-				}
-			}
-		}
-	}
-	return nil
 }
 
 // measure is one line of the table.
@@ -313,10 +248,11 @@ const (
 
 // contender is one of the two systems with its results.
 type contender struct {
-	name   string
-	system systems.System
-	topics int
-	values [mCount][]float64
+	name    string
+	subject subject
+	system  systems.System
+	topics  int
+	values  [mCount][]float64
 }
 
 func (c *contender) note(what int, v float64) { c.values[what] = append(c.values[what], v) }

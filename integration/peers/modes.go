@@ -2,10 +2,13 @@ package main
 
 import (
 	"cmp"
+	"context"
 	"errors"
 	"flag"
 	"fmt"
+	"os"
 	"slices"
+	"time"
 )
 
 var (
@@ -13,32 +16,81 @@ var (
 	sharedFlags   = []string{"binary", "kafka", "dir", "short", "cold", "systems", "baseline", "profiles", "repeat", "duration", "jvm-warmup"}
 )
 
-// applyMode sets the defaults of a benchmark that runs only on request, and rejects the parsed flags that would have no effect.
+// mode is what the program measures. A flag of its name selects it.
+type mode struct {
+	name, help string
+	run        func(context.Context, options, plan) error
+	standalone func(context.Context, options) error // instead of run, for a mode without a plan
+	flags      []string                             // those that apply besides sharedFlags; nil: all that no other mode owns
+	defaults   map[string]string                    // by flag
+	duration   time.Duration                        // of a run, by default
+}
+
+var modes = []mode{
+	{name: "distance", help: "measure replication between nodes that are far apart", run: distance,
+		flags: append([]string{"rows", "svg"}, distanceFlags...), duration: distanceRun},
+	{name: "highest-rate", help: "search for the highest rate with an end-to-end p99 under 100 ms", run: highestRate,
+		flags: []string{"workloads", "rates"}, duration: searchStep,
+		defaults: map[string]string{"workloads": searchedWorkloads, "rates": "full"}},
+	{name: "share-groups", help: "measure share groups", run: shareGroups,
+		flags: []string{"rows", "mb"}, duration: targetRun, defaults: map[string]string{"systems": targetSystems}},
+	{name: "tiering", help: "measure tiered storage", run: tiering,
+		flags: []string{"rows", "mb", "partitions"}, duration: targetRun, defaults: map[string]string{"systems": targetSystems}},
+	{name: "fixed-rate", help: "measure the fixed-rate workloads", run: fixedRate},
+	{name: "latency", help: "measure the synchronous producer",
+		run: func(ctx context.Context, o options, _ plan) error { return compare(ctx, o, "latency") }},
+	{name: "transactions", help: "measure the synchronous producer and transactions",
+		run: func(ctx context.Context, o options, _ plan) error { return compare(ctx, o, "latency", "txn") }},
+	{name: "assignors", help: "compare how fast the partitions of consumer groups are shared out; starts no node",
+		standalone: func(ctx context.Context, o options) error { return assignors(ctx, os.Stdout, o.kafka) }},
+	{name: "startup", help: "compare cordwood dev, Kafka and kfake from their start to the first record in a group",
+		standalone: func(ctx context.Context, o options) error { return startup(ctx, os.Stdout, o, o.kfake) }},
+}
+
+func runDefaultMode(ctx context.Context, o options, p plan) error {
+	if err := inTempDir(o, func(o options) error { return compare(ctx, o) }); err != nil {
+		return err
+	}
+	return fixedRate(ctx, o, p)
+}
+
+func registerModes(flags *flag.FlagSet) {
+	for _, m := range modes {
+		flags.Bool(m.name, false, "only "+m.help)
+	}
+}
+
+// applyMode selects the mode, sets its defaults, and rejects the parsed flags that would have no effect.
 func (o *options) applyMode(flags *flag.FlagSet) error {
 	var given []string
 	flags.Visit(func(f *flag.Flag) { given = append(given, f.Name) })
-	switch {
-	case o.distanceOnly:
-		o.fixedRate.duration = cmp.Or(o.fixedRate.duration, distanceRun)
-		return allowOnly(given, "distance", slices.Concat(sharedFlags, distanceFlags, []string{"rows", "svg"}))
-	case o.highestRateOnly:
-		o.fixedRate.duration = cmp.Or(o.fixedRate.duration, searchStep)
-		if !slices.Contains(given, "workloads") {
-			o.fixedRate.workloads = searchedWorkloads
+	o.mode = mode{run: runDefaultMode}
+	for _, m := range modes {
+		if flags.Lookup(m.name).Value.String() != "true" {
+			continue
 		}
-		if !slices.Contains(given, "rates") {
-			o.fixedRate.rates = "full"
+		if o.mode.name != "" {
+			return fmt.Errorf("-%s does not apply to -%s", m.name, o.mode.name)
 		}
-		return allowOnly(given, "highest-rate", slices.Concat(sharedFlags, []string{"workloads", "rates"}))
-	case o.shareGroupsOnly:
-		return o.applyTargetMode(given, "share-groups")
-	case o.tieringOnly:
-		o.failoverPartitions = cmp.Or(o.failoverPartitions, 10_000)
-		if o.failoverPartitions < 0 {
-			return errors.New("-partitions must not be negative")
-		}
-		return o.applyTargetMode(given, "tiering", "partitions")
+		o.mode = m
 	}
+	if o.mode.flags == nil {
+		return rejectOwnedFlags(given)
+	}
+	o.fixedRate.duration = cmp.Or(o.fixedRate.duration, o.mode.duration)
+	err := allowOnly(given, o.mode.name, slices.Concat(sharedFlags, o.mode.flags))
+	for name, value := range o.mode.defaults {
+		if !slices.Contains(given, name) {
+			err = errors.Join(err, flags.Set(name, value))
+		}
+	}
+	if err != nil || !slices.Contains(o.mode.flags, "mb") {
+		return err
+	}
+	return o.applySizes(given)
+}
+
+func rejectOwnedFlags(given []string) error {
 	for _, name := range given {
 		switch {
 		case name == "rows":
@@ -52,10 +104,10 @@ func (o *options) applyMode(flags *flag.FlagSet) error {
 	return nil
 }
 
-func (o *options) applyTargetMode(given []string, mode string, ownFlags ...string) error {
-	o.fixedRate.duration = cmp.Or(o.fixedRate.duration, targetRun)
-	if !slices.Contains(given, "systems") {
-		o.fixedRate.systems = targetSystems
+func (o *options) applySizes(given []string) error {
+	o.failoverPartitions = cmp.Or(o.failoverPartitions, 10_000)
+	if o.failoverPartitions < 0 {
+		return errors.New("-partitions must not be negative")
 	}
 	switch sized := slices.Contains(given, "mb"); {
 	case sized && o.short:
@@ -64,9 +116,9 @@ func (o *options) applyTargetMode(given []string, mode string, ownFlags ...strin
 		o.bytes = targetBytes
 	}
 	if o.bytes < minTargetBytes {
-		return fmt.Errorf("-%s needs an -mb of at least %d", mode, minTargetBytes/1_000_000)
+		return fmt.Errorf("-%s needs an -mb of at least %d", o.mode.name, minTargetBytes/1_000_000)
 	}
-	return allowOnly(given, mode, slices.Concat(sharedFlags, ownFlags, []string{"rows", "mb"}))
+	return nil
 }
 
 func allowOnly(given []string, mode string, allowed []string) error {

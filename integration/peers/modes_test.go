@@ -13,10 +13,7 @@ func optionsOf(t *testing.T, args string) (options, error) {
 	t.Helper()
 	var o options
 	flags := flag.NewFlagSet("peers", flag.ContinueOnError)
-	flags.BoolVar(&o.distanceOnly, "distance", false, "")
-	flags.BoolVar(&o.highestRateOnly, "highest-rate", false, "")
-	flags.BoolVar(&o.shareGroupsOnly, "share-groups", false, "")
-	flags.BoolVar(&o.tieringOnly, "tiering", false, "")
+	registerModes(flags)
 	flags.IntVar(&o.failoverPartitions, "partitions", 0, "")
 	flags.BoolVar(&o.short, "short", false, "")
 	mb := flags.Int64("mb", 1000, "")

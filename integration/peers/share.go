@@ -45,22 +45,13 @@ func shareGroups(ctx context.Context, opt options, p plan) error {
 	if err := b.choose(b.allRows()); err != nil {
 		return err
 	}
-	if p.kafka && len(b.rowsOf(subject{})) > 0 {
-		b.fail("Kafka", b.onKafka(ctx, func(c cluster) error {
+	err := b.runSuite(ctx, p, suite{jobs: b.jobs(b.rows...), oneCluster: true, keepTopics: true,
+		warmJVM: func(c cluster) { b.warmJVM(ctx, c) },
+		onCluster: func(who subject, _ string, f func(cluster) error) error {
 			b.backlogs = map[int]backlog{}
-			b.warmJVM(ctx, c)
-			for round := range b.fixedRate.repeat {
-				b.runRound(ctx, c, round+1)
-			}
-			return nil
-		}))
-	}
-	b.fail("Cordwood", b.inTurns(ctx, p.cordwood, func(c cluster, round int) error {
-		b.backlogs = map[int]backlog{}
-		b.runRound(ctx, c, round)
-		return nil
-	}))
-	return b.finish(ctx, p)
+			return b.onCluster(ctx, who, f)
+		}})
+	return errors.Join(err, printTargets(os.Stdout, b.rows, p.subjects(), b.results))
 }
 
 func (b *shareBench) allRows() []targetRow {
@@ -92,18 +83,8 @@ func (b *shareBench) latencyRow(d time.Duration) targetRow {
 // warmJVM is an ignored round. Half of it has the most requests per second, because the JIT compiler goes by the number of calls.
 func (b *shareBench) warmJVM(ctx context.Context, c cluster) {
 	d := b.fixedRate.jvmWarmup
-	if d == 0 {
-		return
-	}
-	b.runRow(ctx, c, b.rateRow(queueLoad{consumers: 1, partitions: 1, duration: d / 4}, "", 0), 0)
-	b.runRow(ctx, c, b.rateRow(queueLoad{consumers: 10, partitions: 100, duration: d / 4}, "", 0), 0)
-	b.runRow(ctx, c, b.latencyRow(d/2), 0)
-}
-
-func (b *shareBench) runRound(ctx context.Context, c cluster, round int) {
-	for _, row := range b.rowsOf(c.subject) {
-		b.runRow(ctx, c, row, round)
-	}
+	b.runJobs(ctx, c, 0, b.jobs(b.rateRow(queueLoad{consumers: 1, partitions: 1, duration: d / 4}, "", 0),
+		b.rateRow(queueLoad{consumers: 10, partitions: 100, duration: d / 4}, "", 0), b.latencyRow(d/2))...)
 }
 
 // backlog returns a full topic, which it writes on first use, in batches of 16 KiB as Kafka's Java producer does.

@@ -1,6 +1,7 @@
 package main
 
 import (
+	"cmp"
 	"context"
 	"encoding/binary"
 	"fmt"
@@ -12,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cordwood/integration/internal/send"
 	"cordwood/integration/load"
 )
 
@@ -116,18 +118,22 @@ func (s *stream) produce(ctx context.Context, due schedule, unsent *atomic.Int64
 			fail(fmt.Errorf("produce: %w", err))
 		}
 	}
-	for i := 0; ctx.Err() == nil; i++ {
-		if unsent.Add(-1) < 0 {
-			break
-		}
-		if wait := time.Until(due.due(i)); wait > 0 {
+	sleep := func(until time.Time) error {
+		if wait := time.Until(until); wait > 0 {
 			time.Sleep(max(wait, minSleep))
+		}
+		return nil
+	}
+	err := send.Schedule{Count: due.count, Due: due.due, SleepUntil: sleep}.Run(ctx, func(i int, _ time.Time) bool {
+		if unsent.Add(-1) < 0 {
+			return false
 		}
 		at := i * load.RecordBytes % len(s.values)
 		key := binary.BigEndian.AppendUint64(nil, uint64(due.first+i))
 		s.producer.Produce(ctx, &kgo.Record{Key: key, Value: s.values[at : at+load.RecordBytes]}, done)
-	}
-	done(nil, s.producer.Flush(ctx))
+		return true
+	})
+	done(nil, cmp.Or(err, s.producer.Flush(ctx)))
 }
 
 func (s *stream) consume(ctx context.Context, due schedule, unsent *atomic.Int64, arrived *arrivals) error {

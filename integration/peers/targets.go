@@ -4,7 +4,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"os"
 	"slices"
 	"strings"
 	"time"
@@ -32,34 +31,17 @@ type targetRow struct {
 	measure     func(context.Context, targetTrial) (figures, error)
 }
 
-func (r targetRow) runsOn(who subject) bool { return !who.isKafka() || r.toKafka > 0 }
-
 // figures is what one run of a row measured.
 type figures struct {
 	value, baseline float64
 	note            string // evidence that the run measured what it should
 }
 
-// targetTrial is one run of a row on a cluster.
-type targetTrial struct {
-	cluster
-	row   string
-	round int // from 1; 0 only warms the JVM
-}
-
-func (t targetTrial) String() string {
-	if t.round == 0 {
-		return fmt.Sprintf("%s: %s, warm-up", t.row, t.subject)
-	}
-	return fmt.Sprintf("%s: %s, run %d", t.row, t.subject, t.round)
-}
-
-// targetBench measures rows one by one. A row that fails does not stop the others.
+// targetBench holds the rows of -share-groups or -tiering.
 type targetBench struct {
 	bench
-	rows     []targetRow
-	results  targetResults
-	failures []error
+	rows    []targetRow
+	results targetResults
 }
 
 // selectRows returns the names in the value of -rows, or all known ones if it is empty.
@@ -91,41 +73,19 @@ func (b *targetBench) choose(all []targetRow) error {
 	return nil
 }
 
-// rowsOf returns the chosen rows that a system runs.
-func (b *targetBench) rowsOf(who subject) []targetRow {
-	return slices.DeleteFunc(slices.Clone(b.rows), func(row targetRow) bool { return !row.runsOn(who) })
-}
-
-// runRow measures a row, and reports the outcome at once. After an interrupt it does nothing.
-func (b *targetBench) runRow(ctx context.Context, c cluster, row targetRow, round int) {
-	if ctx.Err() != nil {
-		return
+// jobs returns a job for each row.
+func (b *targetBench) jobs(rows ...targetRow) (jobs []job) {
+	for _, row := range rows {
+		jobs = append(jobs, job{name: row.name, notOnKafka: row.toKafka == 0, run: func(ctx context.Context, t targetTrial) (string, error) {
+			f, err := row.measure(ctx, t)
+			if err == nil && t.round > 0 {
+				cell := targetCell{row.name, t.subject}
+				b.results[cell] = append(b.results[cell], f)
+			}
+			return row.describe(f), err
+		}})
 	}
-	t, began := targetTrial{cluster: c, row: row.name, round: round}, time.Now()
-	f, err := row.measure(ctx, t)
-	if err != nil {
-		b.fail(t.String(), err)
-		return
-	}
-	fmt.Fprintf(os.Stderr, "%s: %s [took %s]\n", t, row.describe(f), time.Since(began).Round(time.Second))
-	if round > 0 {
-		cell := targetCell{row.name, c.subject}
-		b.results[cell] = append(b.results[cell], f)
-	}
-}
-
-// fail reports an error at once, and keeps it for the end. err may be nil.
-func (b *targetBench) fail(what string, err error) {
-	if err == nil {
-		return
-	}
-	fmt.Fprintf(os.Stderr, "%s: failed: %v\n", what, err)
-	b.failures = append(b.failures, fmt.Errorf("%s: %w", what, err))
-}
-
-// finish prints the table, and returns every failure.
-func (b *targetBench) finish(ctx context.Context, p plan) error {
-	return errors.Join(printTargets(os.Stdout, b.rows, p.subjects(), b.results), errors.Join(b.failures...), ctx.Err())
+	return jobs
 }
 
 // profile calls f while the Cordwood nodes are profiled. The profiles last for d, whenever f returns.

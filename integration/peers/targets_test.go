@@ -49,13 +49,11 @@ func TestOnlyChosenRowsAndCountedRoundsHaveResultsAndAFailureStopsNoOther(t *tes
 	require.EqualError(t, b.choose([]targetRow{row("a", nil), row("c", nil)}), `-rows: unknown row "x": want a, c`)
 	b.fixedRate.rows = "c,a"
 	require.NoError(t, b.choose([]targetRow{row("a", errors.New("broken")), row("b", nil), row("c", nil)}))
-	require.Empty(t, b.rowsOf(subject{}), "no row has a target against Kafka")
+	require.NoError(t, b.runSuite(t.Context(), plan{kafka: true}, suite{jobs: b.jobs(b.rows...)}), "no row has a target against Kafka")
 
 	c := cluster{subject: subject{rule: "isr"}}
 	for round := range 2 {
-		for _, row := range b.rowsOf(c.subject) {
-			b.runRow(t.Context(), c, row, round)
-		}
+		b.runJobs(t.Context(), c, round, b.jobs(b.rows...)...)
 	}
 	require.Equal(t, targetResults{{"c", c.subject}: {{value: 11}}}, b.results)
 	require.EqualError(t, errors.Join(b.failures...), "a: Cordwood isr, warm-up: broken\na: Cordwood isr, run 1: broken")

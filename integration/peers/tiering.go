@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"os"
 	"path/filepath"
+	"slices"
 	"time"
 
 	"cordwood/integration/internal/fakes3"
@@ -29,22 +30,20 @@ type tieringBench struct {
 	s3 *fakes3.Endpoint // the store of the running cluster; nil if that is a directory
 }
 
-// tiering measures the targets of tiered storage, and prints them. One cluster runs at a time. Kafka keeps its warm JVMs for all its rows.
-// Cordwood gets a new cluster and store for each row.
+// tiering measures the targets of tiered storage, and prints them.
 func tiering(ctx context.Context, opt options, p plan) error {
 	b := &tieringBench{targetBench: targetBench{bench: bench{options: opt}}}
 	if err := b.choose(b.allRows()); err != nil {
 		return err
 	}
-	if p.kafka && len(b.rowsOf(subject{})) > 0 {
-		b.fail("Kafka", b.withStore(func(store string) error { return b.runKafka(ctx, store) }))
-	}
-	for _, row := range b.rows {
-		if ctx.Err() == nil {
-			b.fail(row.name, b.withStore(func(store string) error { return b.runCordwood(ctx, store, p.cordwood, row) }))
-		}
-	}
-	return b.finish(ctx, p)
+	err := b.runSuite(ctx, p, suite{jobs: b.jobs(b.rows...),
+		onCluster: func(who subject, row string, f func(cluster) error) error { return b.onTiered(ctx, who, row, f) },
+		warmJVM: func(c cluster) {
+			for began := time.Now(); time.Since(began) < b.fixedRate.jvmWarmup && ctx.Err() == nil && len(b.failures) == 0; {
+				b.runJobs(ctx, c, 0, b.jobs(b.produceRow(), b.coldRow(32, b.bytes/2))...)
+			}
+		}})
+	return errors.Join(err, printTargets(os.Stdout, b.rows, p.subjects(), b.results))
 }
 
 func (b *tieringBench) allRows() []targetRow {
@@ -88,8 +87,8 @@ func partitionCount(n int) string {
 	return fmt.Sprint(n, " partitions")
 }
 
-// withStore calls f with the absolute path of a new directory, and removes that afterwards.
-func (b *tieringBench) withStore(f func(store string) error) error {
+// onTiered is onCluster with a new store, of the kind that a row needs.
+func (b *tieringBench) onTiered(ctx context.Context, who subject, row string, f func(cluster) error) (err error) {
 	store, err := filepath.Abs(filepath.Join(b.dir, "store"))
 	if err != nil {
 		return err
@@ -97,39 +96,17 @@ func (b *tieringBench) withStore(f func(store string) error) error {
 	if err := os.Mkdir(store, 0o700); err != nil {
 		return err
 	}
-	return errors.Join(f(store), os.RemoveAll(store))
-}
-
-func (b *tieringBench) runKafka(ctx context.Context, store string) error {
-	jar, err := (&systems.Kafka{Script: b.kafka}).TieringJar(ctx)
-	if err != nil {
-		return err
-	}
-	b.kafkaProperties = fmt.Sprintf(kafkaTiering, jar, store)
-	return b.onKafka(ctx, func(c cluster) error {
-		if err := b.awaitStore(ctx, c); err != nil {
+	defer func() { err = errors.Join(err, os.RemoveAll(store)) }()
+	if who.isKafka() {
+		jar, err := (&systems.Kafka{Script: b.kafka}).TieringJar(ctx)
+		if err != nil {
 			return err
 		}
-		run := func(round int, rows ...targetRow) {
-			for _, row := range rows {
-				b.runRow(ctx, c, row, round)
-				b.fail("Kafka, after "+row.name, deleteTopics(ctx, c))
-			}
-		}
-		for began := time.Now(); time.Since(began) < b.fixedRate.jvmWarmup && ctx.Err() == nil && len(b.failures) == 0; {
-			run(0, b.produceRow(), b.coldRow(32, b.bytes/2))
-		}
-		for round := range b.fixedRate.repeat {
-			run(round+1, b.rowsOf(c.subject)...)
-		}
-		return nil
-	})
-}
-
-func (b *tieringBench) runCordwood(ctx context.Context, store string, subjects []subject, row targetRow) (err error) {
+		b.kafkaProperties = fmt.Sprintf(kafkaTiering, jar, store)
+	}
 	tier := fmt.Sprintf("url: %q", store)
 	b.s3 = nil
-	if row.onS3 {
+	if slices.ContainsFunc(b.rows, func(r targetRow) bool { return r.name == row && r.onS3 }) {
 		if b.s3, err = fakes3.Listen(store); err != nil {
 			return err
 		}
@@ -140,12 +117,11 @@ func (b *tieringBench) runCordwood(ctx context.Context, store string, subjects [
 		tier += ", cache_bytes: 4MiB" // or a whole topic would fit
 	}
 	b.cordwoodSettings = fmt.Sprintf("tier: { %s }\nstorage: { retention_check_interval: 1s }", tier)
-	return b.inTurns(ctx, subjects, func(c cluster, round int) error {
+	return b.onCluster(ctx, who, func(c cluster) error {
 		if err := b.awaitStore(ctx, c); err != nil {
 			return err
 		}
-		b.runRow(ctx, c, row, round)
-		return nil
+		return f(c)
 	})
 }
 

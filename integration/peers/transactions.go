@@ -4,8 +4,6 @@ import (
 	"context"
 	"crypto/rand"
 	"errors"
-	"fmt"
-	"os"
 	"slices"
 	"sync"
 	"time"
@@ -23,25 +21,6 @@ const (
 	// after CONCURRENT_TRANSACTIONS.
 	txnPause = 25 * time.Millisecond
 )
-
-// transactions measures the latency and throughput of transactions.
-func transactions(ctx context.Context, opt options, both [2]*contender) error {
-	for _, c := range both {
-		fmt.Fprintf(os.Stderr, "transaction latency: %s\n", c.name)
-		if err := c.txnLatencies(ctx, opt, c == both[0]); err != nil {
-			return fmt.Errorf("%s, transaction latency: %w", c.name, err)
-		}
-	}
-	for round := range opt.rounds {
-		for _, c := range both {
-			fmt.Fprintf(os.Stderr, "transaction throughput, round %d of %d: %s\n", round+1, opt.rounds, c.name)
-			if err := c.txnThroughput(ctx, opt.bytes/2, round); err != nil {
-				return fmt.Errorf("%s, transaction throughput: %w", c.name, err)
-			}
-		}
-	}
-	return nil
-}
 
 // retrying returns client options with a short backoff. By default franz-go may wait 5 s for metadata after a retriable Produce error.
 func (c *contender) retrying(more ...kgo.Opt) []kgo.Opt {
@@ -61,7 +40,8 @@ func parallel(n int, f func(i int) error) error {
 }
 
 // txnLatencies measures Kafka with and without fsync of its transaction log, on the same warm JVMs. Cordwood always fsyncs it.
-func (c *contender) txnLatencies(ctx context.Context, opt options, isKafka bool) error {
+func (c *contender) txnLatencies(ctx context.Context, opt options) error {
+	isKafka := c.subject.isKafka()
 	topic, err := c.topic(ctx)
 	if err != nil {
 		return err
