@@ -458,6 +458,9 @@ func (tc *testCluster) create(topic metadata.NewTopic) record.PartitionID {
 			return false
 		}
 		res, err := n.ctl.Propose(context.Background(), &metadata.CreateTopics{Topics: []metadata.NewTopic{topic}})
+		if n.ctl.Image().TopicByID(topic.ID) != nil {
+			return true // possibly by an earlier attempt whose outcome was unknown
+		}
 		if err == nil && res.Err != nil {
 			tc.t.Fatal(res.Err)
 		}

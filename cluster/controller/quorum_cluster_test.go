@@ -156,12 +156,12 @@ func TestElectionOfUnknownOutcomeIsAppliedAtMostOnce(t *testing.T) {
 		for _, b := range brokers {
 			b.setMute(true)
 		}
+		// On a busy machine the controller can change at any time, so this is retried, and the victim is chosen afterwards.
+		p := partition(tc, id)
+		begin := metadata.ElectionStart{Partition: id, LeaderEpoch: p.LeaderEpoch, Leader: p.Leader}
+		require.NoError(t, tc.propose(&metadata.BeginElection{Elections: []metadata.ElectionStart{begin}}))
 		n := tc.awaitController()
 		c := n.ctl
-		p := partition(tc, id)
-		_, err := c.Propose(t.Context(),
-			&metadata.BeginElection{Elections: []metadata.ElectionStart{{Partition: id, LeaderEpoch: p.LeaderEpoch, Leader: p.Leader}}})
-		require.NoError(t, err)
 		image := c.Image()
 		p = image.Partition(id)
 		e := metadata.ReportedElection{Partition: id, LeaderEpoch: p.LeaderEpoch,
