@@ -139,3 +139,35 @@ func TestSecondsLeft(t *testing.T) {
 	}
 	require.Equal(t, []int64{0, 91, 0, 0}, []int64{at(0, 1000), at(10, 900), at(20, 2000), at(30, 0)})
 }
+
+func TestOnlyErrorsOfTheDataStopAPartition(t *testing.T) {
+	for err, want := range map[error]metadata.StopReason{
+		logcopy.ErrDiverged: metadata.StopDiverged, logcopy.ErrUnreadable: metadata.StopUnreadable, kerr.RequestTimedOut: "",
+	} {
+		p := following()
+		p.fail("source", err, noon)
+		require.Equal(t, want, stopOf(p), err)
+		require.Equal(t, want == "", p.runnable(), err)
+	}
+}
+
+func TestOnlyAnOperatorResumesAStoppedPartition(t *testing.T) {
+	p, m := following(), &metadata.Mirror{}
+	p.haltDiverged()
+	p.adopt(m, &metadata.MirrorPartition{SourceEpoch: 2})
+	require.False(t, p.runnable(), "this metadata is older than the stop")
+	require.EqualValues(t, 3, p.sourceEpoch)
+	p.adopt(m, &metadata.MirrorPartition{Stop: p.stop})
+	require.False(t, p.runnable())
+	p.adopt(m, &metadata.MirrorPartition{})
+	require.True(t, p.runnable())
+	require.False(t, p.synced, "both logs are compared again")
+}
+
+func TestTargetThatLostRecordsIsCopiedFromItsEnd(t *testing.T) {
+	p := following()
+	p.imported(&logcopy.Imported{Item: logcopy.Item{Err: kerr.OffsetOutOfRange}, Chunk: logcopy.Chunk{From: 10, End: 20}, End: 4}, noon)
+	require.False(t, p.synced)
+	require.Equal(t, logcopy.Position{Offset: 4, Epoch: 3}, p.position())
+	require.EqualValues(t, 10, p.sentEnd, "the source must still confirm all that was sent")
+}
