@@ -110,19 +110,24 @@ func (m *Meter) Run(ctx context.Context) {
 }
 
 // measure samples this node and reports whether to poll the peers every second.
-func (m *Meter) measure(now time.Time) (watched bool) {
-	s := m.opt.Look()
+func (m *Meter) measure(now time.Time) (pollPeers bool) {
+	sample := m.opt.Look()
 	m.mu.Lock()
 	defer m.mu.Unlock()
-	m.localSamples.add(s)
-	samples := m.localSamples.since(dialect.SamplesWanted{Process: m.localSamples.process, Next: m.localSamples.next - 1})
+	m.localSamples.add(sample)
+	// The new sample takes the same path as those of a peer.
+	onlyNewest := dialect.SamplesWanted{Process: m.localSamples.process, Next: m.localSamples.next - 1}
+	samples := m.localSamples.since(onlyNewest)
 	samples.Console = m.opt.Console
 	samples.Hears = m.reachability(now)
 	m.ingest(m.opt.Node, now, &samples)
 	if end := m.second(now); end%rankEvery == 0 {
 		m.topics.rank(end)
 	}
-	return m.watchers > 0 || now.Sub(m.lastLiveRequest) < liveFor && len(m.contacts) < liveMax
+	watchedHere := m.watchers > 0
+	watchedElsewhere := now.Sub(m.lastLiveRequest) < liveFor
+	smallCluster := len(m.contacts) < liveMax
+	return watchedHere || (watchedElsewhere && smallCluster)
 }
 
 // fetch requests new samples from all peers asynchronously, so that a hung peer does not delay the others.

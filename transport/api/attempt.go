@@ -119,17 +119,25 @@ func (h *Handlers) retryOnController(
 			return resp, err
 		}
 		next.Again = next.Again || errors.Is(err, metadata.ErrOutcomeUnknown)
-		switch {
-		case !mayRetry:
-			err = fmt.Errorf("%w: %w", errAdminOverloaded, err)
-		case time.Until(end) > backoff && sleep(waiting, backoff) && h.open.Err() == nil: // AfterFunc cancels asynchronously
-			continue
+		if !mayRetry {
+			return nil, finalError(next, fmt.Errorf("%w: %w", errAdminOverloaded, err))
 		}
-		if next.Again {
-			return nil, fmt.Errorf("%w: %w", metadata.ErrOutcomeUnknown, err)
+		if time.Until(end) <= backoff {
+			return nil, finalError(next, err)
 		}
-		return nil, apiErrorf(kerr.RequestTimedOut, "nothing was changed: %v", err)
+		slept := sleep(waiting, backoff)
+		if !slept || h.open.Err() != nil { // AfterFunc cancels asynchronously
+			return nil, finalError(next, err)
+		}
 	}
+}
+
+// finalError returns the error after the last attempt. It claims that nothing changed only if no attempt had an unknown outcome.
+func finalError(last Attempt, cause error) error {
+	if last.Again {
+		return fmt.Errorf("%w: %w", metadata.ErrOutcomeUnknown, cause)
+	}
+	return apiErrorf(kerr.RequestTimedOut, "nothing was changed: %v", cause)
 }
 
 // attempt runs f if this node is the controller, and otherwise forwards the request.

@@ -132,26 +132,29 @@ func committedIn(ctx context.Context, c *client.Client, o *consumeOptions) (map[
 	return out, err
 }
 
-// groupAtEnd reports whether a group has read a topic up to the given ends, whichever member did it. at is where it begins in
+// groupAtEnd reports whether a group has read a topic up to the given ends, whichever member did it. starts is where it begins in
 // partitions without a commit.
-func groupAtEnd(ctx context.Context, c *client.Client, o *consumeOptions, at, ends map[int32]int64) (bool, error) {
+func groupAtEnd(ctx context.Context, c *client.Client, o *consumeOptions, starts, ends map[int32]int64) (bool, error) {
 	committed, err := committedIn(ctx, c, o)
 	if err != nil {
 		return false, err
 	}
-	readTo := map[client.TopicPartition]int64{}
-	for p, offset := range at {
-		if done, ok := committed[p]; ok {
-			offset = done
+	positions := map[client.TopicPartition]int64{}
+	for p, start := range starts {
+		offset, hasCommit := committed[p]
+		if !hasCommit {
+			offset = start
 		}
-		readTo[client.TopicPartition{Topic: o.topic, Partition: p}] = offset
+		positions[client.TopicPartition{Topic: o.topic, Partition: p}] = offset
 	}
-	unread, err := cli.Backlog(ctx, c, readTo, o.committed)
+	// A position can stay below the end for ever: no member commits past trailing transaction markers or aborted records.
+	unread, err := cli.Backlog(ctx, c, positions, o.committed)
 	if err != nil {
 		return false, err
 	}
 	for p, end := range ends {
-		if unread[client.TopicPartition{Topic: o.topic, Partition: p}].Next < end {
+		nextRecord := unread[client.TopicPartition{Topic: o.topic, Partition: p}].Next
+		if nextRecord < end {
 			return false, nil
 		}
 	}
