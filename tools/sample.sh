@@ -10,12 +10,14 @@ pick() { # count: prints that many of the lines of standard input
   while read -r line; do echo "$(sha256sum <<<"$seed $line") $line"; done | sort | awk -v count="$1" 'NR <= count { print $NF }'
 }
 
-# These need neither an external program nor an idle machine. TestQueueWorkerProcess is only a part of another test.
+# These need neither an external program nor an idle machine.
 opt_in_tests() {
-  grep -hB1 -E 'OptIn\(t, "(tiering|share-groups)"' integration/loops/*_test.go | test_names | grep -vxE "$always|TestQueueWorkerProcess"
+  grep -hB1 -E 'OptIn\(t, "(tiering|share-groups)"' integration/loops/*_test.go | test_names | grep -vxE "$always|$long"
 }
 test_names() { sed -nE 's/^func (Test[[:alnum:]]+).*/\1/p'; }
 always='TestTierTakesOverFromTheLastRelease|TestTierRetentionBytesCountsEachRecordOnce|TestShareLeaderKilled'
+long='TestTierHealthReportsAStalledUpload|TestTierHoldsTenTimesTheCapacityOfAllVolumes|TestTierServesAThousandColdConsumers'
+long+='|TestShareConsumersSurviveKills|TestQueueSurvivesKills|TestQueueWorkerProcess'
 
 # The tests of real nodes mostly wait, but have time limits. So the others run beside them at the lowest priority.
 nice -n 19 make sim-mutants SAMPLE=1 FROM="$seed" fuzz FUZZERS="$(tools/fuzz.sh --list | pick 1)" &
