@@ -29,14 +29,16 @@ type voterManager struct {
 
 	changing chan struct{} // lock for a round of probes and the resulting change
 
-	mu        sync.Mutex // guards what follows
-	responses map[raft.ServerID]timedResponse
-	since     map[raft.ServerID]time.Time
+	mu         sync.Mutex // guards what follows
+	responses  map[raft.ServerID]timedResponse
+	since      map[raft.ServerID]time.Time
+	steadiness *steadiness
 }
 
 func newVoterManager(term *term) *voterManager {
 	return &voterManager{
 		term: term, changing: make(chan struct{}, 1), responses: map[raft.ServerID]timedResponse{}, since: map[raft.ServerID]time.Time{},
+		steadiness: newSteadiness(),
 	}
 }
 
@@ -140,11 +142,13 @@ func (k *voterManager) facts(ctx context.Context) (voterState, uint64, error) {
 	}
 	maps.DeleteFunc(k.responses, func(id raft.ServerID, h timedResponse) bool { return !known[id] && now.Sub(h.at) >= voterFresh })
 	maps.DeleteFunc(k.since, func(id raft.ServerID, at time.Time) bool { return !known[id] && now.Sub(at) >= voterFresh })
-	return voterState{
+	state := voterState{
 		Now: now, Self: c.node.id, ClusterID: c.clusterID(), Servers: servers, Commit: c.node.raft.CommitIndex(),
 		Responses: maps.Clone(k.responses), Since: maps.Clone(k.since), Limit: c.opt.Voters, ReplaceAfter: c.opt.VoterReplaceAfter,
-		Fresh: voterFresh, Departures: departures(c.Image(), servers),
-	}, index, nil
+		Fresh: voterFresh, Departures: departures(c.Image(), servers), Racks: racksOf(c.Image(), servers),
+	}
+	state.Steady = k.steadiness.observe(&state)
+	return state, index, nil
 }
 
 // change makes one change to the configuration of index prev and waits until it is committed.

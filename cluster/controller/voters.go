@@ -24,6 +24,9 @@ type voterState struct {
 	Since map[raft.ServerID]time.Time
 	// Departures holds the servers that are being, or were, decommissioned.
 	Departures map[raft.ServerID]departure
+	// Racks holds the known racks, and Steady the servers to which a vote may be moved (voter_racks.go).
+	Racks  map[raft.ServerID]string
+	Steady map[raft.ServerID]bool
 
 	Limit        int
 	ReplaceAfter time.Duration
@@ -116,6 +119,7 @@ func (f *voterState) quorumWith(add, remove raft.ServerID) bool {
 // of the same node is removed. No change leaves fewer than a majority of voters live and caught up.
 func planVoters(f voterState) *voterChange {
 	servers := slices.SortedFunc(slices.Values(f.Servers), func(a, b raft.Server) int { return cmp.Compare(a.ID, b.ID) })
+	servers = f.leastCrowdedFirst(servers) // promotions take the first that fits, demotions the last
 	known := map[raft.ServerID]raft.Server{}
 	voters := 0
 	for _, s := range servers {
@@ -189,7 +193,7 @@ func planVoters(f voterState) *voterChange {
 		}
 	}
 
-	// Demote a surplus voter if all are healthy, which happens when a replaced voter returns.
+	// Demote a surplus voter if all are healthy, which happens when a replaced voter returns or a vote moves to another rack.
 	if voters > f.Limit && allCaughtUp(&f, servers) {
 		for _, s := range slices.Backward(servers) {
 			if s.Suffrage == raft.Voter && s.ID != f.Self {
@@ -229,7 +233,7 @@ func planVoters(f voterState) *voterChange {
 			return &voterChange{removeServer, s.ID, s.Address, "it was unreachable for " + f.ReplaceAfter.String()}
 		}
 	}
-	return nil
+	return f.planSpread(servers, voters)
 }
 
 // allCaughtUp reports whether every voter is live and caught up.
