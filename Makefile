@@ -261,6 +261,10 @@ scaling: build ## under load, grow from three nodes to five, balance, and decomm
 doctor: build ## plant faults one by one: doctor must name each; search debug bundles for secrets
 	$(LOOP) -run 'TestDoctor|TestBundle' -doctor-all
 
+.PHONY: racks
+racks: build ## kill and isolate each of three racks of 6 and 12 nodes, and compare with what topic safety predicts
+	$(LOOP) -run TestRack
+
 .PHONY: share-groups
 share-groups: build ## share groups on real nodes: hung consumers, killed leaders and coordinators, power loss, retention, dead letters
 	$(LOOP) -run 'TestShare|ShareGroup|DeadLetters|TestQueue'

@@ -2,6 +2,7 @@ package broker
 
 import (
 	"strconv"
+	"strings"
 
 	"github.com/prometheus/client_golang/prometheus"
 
@@ -10,8 +11,8 @@ import (
 
 // healthMetrics exports the inputs of cordwood health that no component reports, so that alert rules can apply the same checks.
 type healthMetrics struct {
-	b                                        *Broker
-	clock, diskStop, fenced, losses, overdue *prometheus.Desc
+	b                                               *Broker
+	clock, diskStop, fenced, losses, overdue, racks *prometheus.Desc
 }
 
 func newHealthMetrics(b *Broker) *healthMetrics {
@@ -25,12 +26,14 @@ func newHealthMetrics(b *Broker) *healthMetrics {
 		fenced:   d("broker_fenced", "1 if the registered broker is fenced, else 0; reported by the controller.", "broker"),
 		losses:   d("data_loss_possible_partitions", "Partitions that may have lost records in the last hour, as far as this node knows."),
 		overdue:  d("overdue_transaction_partitions", "Partitions that this node leads with a transaction that should have ended by now."),
+		racks: d("rack_critical_partitions",
+			"Partitions, counting the metadata log, that tolerate the loss of a node but not of this rack; reported by the controller.", "rack"),
 	}
 }
 
 // Describe implements prometheus.Collector.
 func (m *healthMetrics) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{m.clock, m.diskStop, m.fenced, m.losses, m.overdue} {
+	for _, d := range []*prometheus.Desc{m.clock, m.diskStop, m.fenced, m.losses, m.overdue, m.racks} {
 		ch <- d
 	}
 }
@@ -54,6 +57,9 @@ func (m *healthMetrics) Collect(ch chan<- prometheus.Metric) {
 				fenced = 1
 			}
 			set(m.fenced, fenced, strconv.Itoa(int(n.ID)))
+		}
+		for rack, partitions := range criticalPartitions(image, b.controller.Quorum().Voters) {
+			set(m.racks, float64(partitions), strings.ToValidUTF8(rack, "?"))
 		}
 	}
 	lost := map[record.PartitionID]bool{} // a partition has one entry for each cause

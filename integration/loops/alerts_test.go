@@ -60,6 +60,7 @@ var alertScenarios = []struct {
 	{"limits", (*alertRun).limits},
 	{"tiered storage", (*alertRun).tieredStorage},
 	{"dead letters", (*alertRun).deadLetters},
+	{"critical rack", (*alertRun).criticalRack},
 }
 
 // TestAlertsAndDashboards runs the shipped alert rules and dashboard queries in Prometheus.

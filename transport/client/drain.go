@@ -51,44 +51,58 @@ func (l *Leaving) MayBeSpared() bool {
 
 // Leaving reports what would happen if a node were stopped now.
 func (c *Client) Leaving(ctx context.Context, id int32) (*Leaving, error) {
+	return c.LeavingTogether(ctx, []int32{id})
+}
+
+// LeavingTogether is Leaving for nodes that stop at the same time.
+func (c *Client) LeavingTogether(ctx context.Context, ids []int32) (*Leaving, error) {
 	v, err := c.View(ctx)
 	if err != nil {
 		return nil, err
 	}
-	if v.Node(id) == nil {
-		return nil, &NoNodeError{id}
+	for _, id := range ids {
+		if v.Node(id) == nil {
+			return nil, &NoNodeError{id}
+		}
 	}
-	return v.Leaving(id), nil
+	return v.leaving(ids), nil
 }
 
 // Leaving reports what would happen if a node were stopped at the time of the view.
-func (v *View) Leaving(id int32) *Leaving {
-	l, recovered := &Leaving{Hidden: v.hiddenReplicas(id)}, v.allAlive()
+func (v *View) Leaving(id int32) *Leaving { return v.leaving([]int32{id}) }
+
+func (v *View) leaving(ids []int32) *Leaving {
+	l, recovered := &Leaving{}, v.allAlive()
+	stops := func(id int32) bool { return slices.Contains(ids, id) }
+	for _, id := range ids {
+		l.Hidden += v.hiddenReplicas(id)
+	}
 	for i := range v.Nodes {
-		if n := &v.Nodes[i]; n.ID != id && !n.MayLead() {
+		if n := &v.Nodes[i]; !stops(n.ID) && !n.MayLead() {
 			l.Away = append(l.Away, n.ID)
 		}
 	}
-	if why := v.votersWithout(id); why != "" {
-		l.Refuse = append(l.Refuse, Dependent{metadataPartition, why, recovered.votersWithout(id) == ""})
+	if why := v.votersWithout(ids...); why != "" {
+		l.Refuse = append(l.Refuse, Dependent{metadataPartition, why, recovered.votersWithout(ids...) == ""})
 	}
 	for i := range v.Topics {
 		for j := range v.Topics[i].Partitions {
 			p := &v.Topics[i].Partitions[j]
-			if !slices.Contains(p.Present(), id) {
+			if !slices.ContainsFunc(p.Present(), stops) {
 				continue
 			}
-			if p.Leader == id {
-				l.Leads = append(l.Leads, Dependent{p.String(), whyLeaderStays(p, &v.Cluster), whyLeaderStays(p, recovered) == ""})
+			if stops(p.Leader) {
+				l.Leads = append(l.Leads, Dependent{p.String(), whyLeaderStays(p, &v.Cluster, ids), whyLeaderStays(p, recovered, ids) == ""})
 			}
 			facts := factsOf(p, &v.Cluster, &positions{})
-			why := facts.WhyOffline([]int32{id})
+			why := facts.WhyOffline(ids)
+			isNeeded := func(other int32) bool { return !stops(other) && facts.WhyOffline(append([]int32{other}, ids...)) != "" }
 			switch {
 			case why != "":
-				l.Refuse = append(l.Refuse, Dependent{p.String(), why, inSync(p, recovered).WhyOffline([]int32{id}) == ""})
-			case p.Info.Rule != metadata.RuleQuorum && len(without(p.ISR, []int32{id})) < int(p.Info.MinISR):
+				l.Refuse = append(l.Refuse, Dependent{p.String(), why, inSync(p, recovered).WhyOffline(ids) == ""})
+			case p.Info.Rule != metadata.RuleQuorum && len(without(p.ISR, ids)) < int(p.Info.MinISR):
 				l.Refuse = append(l.Refuse, Dependent{Partition: p.String(), transient: true}) // until another replica has caught up
-			case slices.ContainsFunc(p.Present(), func(other int32) bool { return other != id && facts.WhyOffline([]int32{id, other}) != "" }):
+			case slices.ContainsFunc(p.Present(), isNeeded):
 				l.Exposed = append(l.Exposed, p.String())
 			}
 		}
@@ -117,8 +131,8 @@ func inSync(p *Partition, cluster *Cluster) *promise.WhatIf {
 // metadataPartition is the metadata log by the name that Kafka's tools use.
 const metadataPartition = "__cluster_metadata/0"
 
-// votersWithout returns why the controller quorum would be lost without a node, empty if it would survive.
-func (c *Cluster) votersWithout(id int32) string {
+// votersWithout returns why the controller quorum would be lost without some nodes, empty if it would survive.
+func (c *Cluster) votersWithout(ids ...int32) string {
 	voters, left, votes := 0, 0, false
 	for i := range c.Nodes {
 		n := &c.Nodes[i]
@@ -127,7 +141,7 @@ func (c *Cluster) votersWithout(id int32) string {
 		}
 		voters++
 		switch {
-		case n.ID == id:
+		case slices.Contains(ids, n.ID):
 			votes = true
 		case n.Answers():
 			left++
@@ -140,8 +154,8 @@ func (c *Cluster) votersWithout(id int32) string {
 }
 
 // whyLeaderStays returns why no replica can take over the leadership, empty if one can or will.
-func whyLeaderStays(p *Partition, cluster *Cluster) string {
-	others := without(p.Present(), []int32{p.Leader})
+func whyLeaderStays(p *Partition, cluster *Cluster, stopping []int32) string {
+	others := without(p.Present(), stopping)
 	alive := slices.ContainsFunc(others, func(id int32) bool { n := cluster.Node(id); return n != nil && n.MayLead() })
 	switch {
 	case len(others) == 0:

@@ -151,6 +151,7 @@ func (c *Client) HealthWithFenced(ctx context.Context, v *View, facts, fenced []
 	h.addNodes(facts)
 	h.addWrites(v, facts, fenced)
 	h.addSkew(v, facts)
+	h.addRacks(v)
 	return h, nil
 }
 

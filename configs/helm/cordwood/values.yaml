@@ -107,7 +107,7 @@ terminationGracePeriodSeconds: 120
 antiAffinity: required
 # Pods are spread over the values of this node label where possible. Empty: no spreading.
 spreadTopologyKey: topology.kubernetes.io/zone
-# Pod label whose value is node.rack. Empty: no racks.
+# Pod label whose value is node.rack, such as topology.kubernetes.io/zone. Empty: no racks.
 rackLabel: ""
 nodeAffinity: {}
 nodeSelector: {}

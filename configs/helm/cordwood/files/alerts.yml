@@ -354,6 +354,16 @@ groups:
           summary: "Offsets that the source of mirror {{ $labels.mirror }} received after promotion: {{ $value }}."
           runbook_url: http://localhost:8081/docs.html?page=mirror-status#stranded-offsets
 
+  - name: cordwood-racks
+    rules:
+      - alert: CordwoodRackCritical
+        expr: max by (job, namespace, cluster, rack) (cordwood_rack_critical_partitions) > 0
+        for: 30m
+        labels: { severity: warning }
+        annotations:
+          summary: "Partitions of {{ $labels.job }} that would stop without rack {{ $labels.rack }}: {{ $value }}."
+          runbook_url: http://localhost:8081/docs.html?page=racks#critical-racks
+
   # A store that a node cannot use explains its stalled uploads, so only that is reported.
   - name: cordwood-tier
     rules:
