@@ -265,6 +265,10 @@ doctor: build ## plant faults one by one: doctor must name each; search debug bu
 racks: build ## kill and isolate each of three racks of 6 and 12 nodes, and compare with what topic safety predicts
 	$(LOOP) -run TestRack
 
+.PHONY: low-bandwidth
+low-bandwidth: build ## replicate a burst of large records over links of 6.4 Mbit/s
+	$(LOOP) -run TestLowBandwidth
+
 .PHONY: share-groups
 share-groups: build ## share groups on real nodes: hung consumers, killed leaders and coordinators, power loss, retention, dead letters
 	$(LOOP) -run 'TestShare|ShareGroup|DeadLetters|TestQueue'

@@ -290,7 +290,7 @@ func (s *stream) Dial(address raft.ServerAddress, timeout time.Duration) (net.Co
 	for {
 		conn, err := s.dialServer(ctx, hostPort, directoryID)
 		if err == nil {
-			return conn, nil
+			return &progressConn{Conn: conn}, nil
 		}
 		if !loop.Sleep(ctx, dialRetry) {
 			return nil, err

@@ -42,6 +42,7 @@ type fetcher struct {
 	flushes   []*fetchedPartition // flushed offsets to acknowledge
 	roundTrip roundTripEstimator  // of the current connection
 	total     streamWindow        // of all partitions
+	bandwidth bandwidthLimit      // outlives a connection, so that a retry asks for less
 }
 
 // fetchedPartition is one partition of a fetcher. Under fetcher.mu.
@@ -83,7 +84,7 @@ func (f *fetcher) add(p *Partition) {
 func (f *fetcher) window() int {
 	f.mu.Lock()
 	defer f.mu.Unlock()
-	return windowFor(f.roundTrip.estimate())
+	return f.bandwidth.window(windowFor(f.roundTrip.estimate()))
 }
 
 func (f *fetcher) observeRoundTrip(sample time.Duration, now time.Time) {
@@ -139,8 +140,8 @@ func (f *fetcher) build(s *session, now time.Time) *kmsg.FetchRequest {
 	throttleDelay := f.m.fetching.wait(now)
 	f.mu.Lock()
 	roundTrip := f.roundTrip.estimate()
-	window := windowFor(roundTrip)
-	responseBytes := f.responseBytes(window)
+	window := f.bandwidth.window(windowFor(roundTrip))
+	responseBytes := f.bandwidth.responseBytes(f.responseBytes(window), window)
 	dirty, kept := f.dirty, f.dirty[:0:0]
 	included := make([]includedPartition, 0, len(dirty))
 	for _, fo := range dirty {

@@ -12,7 +12,7 @@ import (
 )
 
 const (
-	responseTimeout = 10 * time.Second // in addition to MaxWait; then the connection is closed
+	responseTimeout = 10 * time.Second // without a byte, in addition to MaxWait; then the connection is closed
 	dialTimeout     = 4 * time.Second  // with authentication and the check of the leader's identity
 )
 
@@ -136,11 +136,14 @@ func (c *fetchConnection) needsRequest(hasUpdates bool) bool {
 	return len(c.inflight) < window || hasUpdates && len(c.inflight) < limit
 }
 
-// deadline returns when the oldest request times out.
+// deadline returns when the oldest request times out. A response that keeps arriving never does.
 func (c *fetchConnection) deadline() time.Time {
 	since := c.inflight[0].sent
 	if c.responded.After(since) {
 		since = c.responded
+	}
+	if conn, ok := c.conn.(interface{ LastRead() time.Time }); ok && conn.LastRead().After(since) {
+		since = conn.LastRead()
 	}
 	return since.Add(c.f.m.opt.FetchWaitMax + responseTimeout)
 }
@@ -175,6 +178,10 @@ func (c *fetchConnection) receive(ctx context.Context) error {
 	}
 	if held, ok := dialect.FetchHeld(fetched); ok {
 		c.f.observeRoundTrip(x.arrived.Sub(x.sent)-held+c.injectedDelay(), x.arrived)
+	}
+	if call, ok := x.call.(interface{ Transfer() (int64, time.Duration) }); ok {
+		bytes, took := call.Transfer()
+		c.f.observeTransfer(bytes, x.arrived, took)
 	}
 	large, err := c.f.handleSmall(c.session, x.seq, fetched, c.f.m.now())
 	if len(large) == 0 {

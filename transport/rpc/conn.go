@@ -68,6 +68,9 @@ type Conn struct {
 
 	unreleased atomic.Int64  // bytes of responses that await Release
 	released   chan struct{} // signalled when that falls
+
+	opened   time.Time
+	lastRead atomic.Int64 // nanoseconds since opened
 }
 
 // Pending is a request in flight.
@@ -80,6 +83,7 @@ type Pending struct {
 	err         error
 	buf         []byte // backs the byte slices of resp
 	arrived     time.Time
+	receiving   time.Duration
 }
 
 // Dial resolves addr, connects and authenticates as a node.
@@ -99,7 +103,7 @@ func Dial(ctx context.Context, addr string, opt Options) (*Conn, error) {
 	}
 	c := &Conn{
 		opt: opt, raw: raw, writeLock: make(chan struct{}, 1), queue: make(chan *Pending, opt.MaxPending), closed: make(chan struct{}),
-		released: make(chan struct{}, 1),
+		released: make(chan struct{}, 1), opened: time.Now(),
 	}
 	c.reader.Add(1)
 	go c.read()
@@ -340,6 +344,23 @@ func (p *Pending) uncount() {
 // Arrived returns when the response began to arrive. Call it after Wait.
 func (p *Pending) Arrived() time.Time { return p.arrived }
 
+// Transfer returns the size of the response, and the time from its first byte to its last. Call it between Wait and Release.
+func (p *Pending) Transfer() (bytes int64, took time.Duration) { return int64(len(p.buf)), p.receiving }
+
+// LastRead returns when the last bytes arrived, or else when the connection was opened.
+func (c *Conn) LastRead() time.Time { return c.opened.Add(time.Duration(c.lastRead.Load())) }
+
+// progressReader reads from a connection and maintains LastRead.
+type progressReader struct{ c *Conn }
+
+func (r progressReader) Read(b []byte) (int, error) {
+	n, err := r.c.raw.Read(b)
+	if n > 0 {
+		r.c.lastRead.Store(int64(time.Since(r.c.opened)))
+	}
+	return n, err
+}
+
 // awaitRoom waits until the next response may be read, or the connection closes. Meanwhile TCP holds the peer back.
 func (c *Conn) awaitRoom() error {
 	for c.opt.MaxUnreleased > 0 && c.unreleased.Load() >= c.opt.MaxUnreleased {
@@ -355,7 +376,7 @@ func (c *Conn) awaitRoom() error {
 // read reads responses in request order until the connection closes, then fails all requests in flight.
 func (c *Conn) read() {
 	defer c.reader.Done()
-	br := bufio.NewReaderSize(c.raw, 4<<10)
+	br := bufio.NewReaderSize(progressReader{c}, 4<<10)
 	for {
 		p, err := c.readResponse(br)
 		if err != nil {
@@ -410,6 +431,7 @@ func (c *Conn) readResponse(br *bufio.Reader) (*Pending, error) {
 	if err != nil {
 		return p, err
 	}
+	p.receiving = time.Since(p.arrived)
 	body := buf[4:]
 	resp := p.req.ResponseKind()
 	if resp.IsFlexible() && resp.Key() != kmsg.ApiVersions.Int16() {
