@@ -28,7 +28,7 @@ func (b *Broker) watchGossip(ctx context.Context) {
 // peers returns the other nodes as gossip shows them.
 func (b *Broker) peers() []controller.Peer {
 	var out []controller.Peer
-	for _, m := range b.members.Members() {
+	for _, m := range append(b.members.Members(), b.members.ForeignSeeds()...) {
 		if m.NodeID == b.cfg.Node.ID && m.DirectoryID == b.dir.Session().DirectoryID {
 			continue
 		}

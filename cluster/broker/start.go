@@ -308,6 +308,7 @@ func (b *Broker) openController() error {
 		Voters: c.Raft.Voters, VoterReplaceAfter: c.Raft.VoterReplaceAfter.Std(),
 		SessionTimeout: c.Cluster.SessionTimeout.Std(), InterBrokerListener: c.InterBrokerListener, Peers: b.peers,
 		Reachable: b.prober.reachable, FailoverTimeout: c.Replication.LagTimeMax.Std(),
+		MayJoin:      func(clusterID string) bool { return b.members.Admits(clusterID) },
 		Unclean:      b.allowsUncleanElection,
 		InternalRule: metadata.CommitRule(b.cfg.Topics.InternalCommitRule),
 		Publish:      b.published, OnFatal: b.controllerFailed, FreeReserve: b.dir.FreeReserve, DiskUsage: b.diskUsage,

@@ -74,6 +74,8 @@ type Options struct {
 	SecretNeeded bool
 	// Peers returns the nodes that gossip knows, without this one. nil: none.
 	Peers func() []Peer
+	// MayJoin reports whether this node, while it has no cluster, may be added to the one with this id. nil: to any.
+	MayJoin func(clusterID string) bool
 	// Unclean reports whether a topic's own or default setting allows unclean elections (unclean.leader.election.enable).
 	// nil: never.
 	Unclean func(*metadata.Topic) bool
@@ -125,6 +127,9 @@ func (o *Options) setDefaults() {
 	}
 	if o.Reachable == nil {
 		o.Reachable = func(int32) bool { return true }
+	}
+	if o.MayJoin == nil {
+		o.MayJoin = func(string) bool { return true }
 	}
 	if o.Peers == nil {
 		o.Peers = func() []Peer { return nil }

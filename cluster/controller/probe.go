@@ -146,6 +146,9 @@ func (c *Controller) serveProbe(ctx context.Context, conn net.Conn) {
 		c.log.Debug("failed to read a probe", "address", conn.RemoteAddr().String(), "err", err)
 		return
 	}
+	if c.clusterID() == "" && !c.opt.MayJoin(q.ClusterID) {
+		return // a leader adds any blank node that responds
+	}
 	leaderDown := c.leaderIsDown(ctx, q.Leader) // first, because the log may grow during the check
 	a := c.self()
 	a.LeaderGone = leaderDown

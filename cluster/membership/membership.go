@@ -127,6 +127,7 @@ func New(opt Options) (*Membership, error) {
 		}
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
+	m.table.nodes, m.table.seeds = map[memberKey]entry{}, map[string]meta{}
 	m.table.self = meta{
 		NodeID: opt.NodeID, DirectoryID: opt.DirectoryID, ClusterID: opt.ClusterID,
 		RaftAddress: opt.RaftAddress, GossipAddress: opt.Advertise,
@@ -190,7 +191,7 @@ func (m *Membership) open(bind, ip net.IP) error {
 	c.PushPullInterval, c.GossipToTheDeadTime = 15*time.Second, 15*time.Second
 	c.DeadNodeReclaimTime = reclaimAfter
 	c.TCPTimeout = 3 * time.Second
-	c.Delegate, c.Events = &delegate{m}, &delegate{m}
+	c.Delegate, c.Events, c.Alive = &delegate{m}, &delegate{m}, &delegate{m}
 	c.Logger = log.New(newGossipLog(m.log, func() bool { return m.ctx.Err() != nil }), "", 0)
 	l, err := memberlist.Create(c)
 	if err != nil {
@@ -264,7 +265,7 @@ func (m *Membership) rejoin(addresses []string) {
 	}
 }
 
-// Members returns all known nodes, including this one, sorted by node id. A node that returned with a new directory appears once.
+// Members returns the admitted nodes and this one, sorted by node id. A node that returned with a new directory appears once.
 func (m *Membership) Members() []Member { return m.table.members() }
 
 // Events returns the channel of changes. It buffers the latest 256; a slow receiver loses older ones and should call Members.

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"cmp"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -12,29 +13,55 @@ import (
 type table struct {
 	mu    sync.Mutex // guards the fields below; a leaf lock
 	self  meta
-	nodes map[int32]Member // by node id
+	nodes map[memberKey]entry
+	seeds map[string]meta // by address in the join list
+	sets  int64           // calls of set
 }
 
-// set stores a member. It returns the previous state, empty for a new member, and whether anything changed. A directory that is dead
-// or has left does not replace the live directory of the same node.
+// memberKey keeps equal node ids of different clusters apart.
+type memberKey struct {
+	nodeID    int32
+	clusterID string
+}
+
+type entry struct {
+	Member
+	order int64 // higher is newer
+}
+
+// set stores a member. It returns the previous state of its node, empty for a new one, and whether the member has changed what is visible
+// of that node. A directory that is dead or has left does not replace the live directory of the same node.
 func (t *table) set(m Member) (was State, changed bool) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	old, known := t.nodes[m.NodeID]
-	if known && m.State != Alive && old.State == Alive && old.DirectoryID != m.DirectoryID {
-		return old.State, false
-	}
-	if known && old.State == m.State {
+	old := t.visible()[m.NodeID].Member
+	if old.State == m.State {
 		m.Since = old.Since
 	}
-	if known && old == m {
-		return old.State, false
+	// A directory changes its key when it gets its cluster id.
+	maps.DeleteFunc(t.nodes, func(_ memberKey, e entry) bool { return e.NodeID == m.NodeID && e.DirectoryID == m.DirectoryID })
+	key := memberKey{m.NodeID, m.ClusterID}
+	if m.State == Alive || t.nodes[key].State != Alive {
+		t.sets++
+		t.nodes[key] = entry{m, t.sets}
 	}
-	if t.nodes == nil {
-		t.nodes = map[int32]Member{}
+	return old.State, m != old && t.visible()[m.NodeID].Member == m
+}
+
+// visible returns one admitted entry for each node id: a live one if there is any, and of those the newest. The caller holds mu.
+func (t *table) visible() map[int32]entry {
+	out := map[int32]entry{}
+	for _, e := range t.nodes {
+		other := out[e.NodeID]
+		preferred := e.order > other.order
+		if isAlive := e.State == Alive; isAlive != (other.State == Alive) {
+			preferred = isAlive
+		}
+		if preferred && t.admits(e.ClusterID) {
+			out[e.NodeID] = e
+		}
 	}
-	t.nodes[m.NodeID] = m
-	return old.State, true
+	return out
 }
 
 func (t *table) setClusterID(id string) (changed bool) {
@@ -62,8 +89,8 @@ func (t *table) members() []Member {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	out := make([]Member, 0, len(t.nodes))
-	for _, m := range t.nodes {
-		out = append(out, m)
+	for _, m := range t.visible() {
+		out = append(out, m.Member)
 	}
 	slices.SortFunc(out, func(a, b Member) int { return cmp.Compare(a.NodeID, b.NodeID) })
 	return out
@@ -86,7 +113,7 @@ func (t *table) missing(join []string, all bool) (out []string) {
 
 // alive reports whether a live member has a gossip address. The caller holds mu.
 func (t *table) alive(address string) bool {
-	for _, m := range t.nodes {
+	for _, m := range t.visible() {
 		if m.State == Alive && m.GossipAddress == address {
 			return true
 		}
@@ -99,7 +126,7 @@ func (t *table) count() map[State]int {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	n := map[State]int{Alive: 0, Dead: 0, Left: 0}
-	for _, m := range t.nodes {
+	for _, m := range t.visible() {
 		n[m.State]++
 	}
 	return n
