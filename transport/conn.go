@@ -79,7 +79,7 @@ func newConn(s *Server, l *listener, raw net.Conn, id uint64) *conn {
 	}
 	c.in = reader{
 		conn: raw, info: c.info, br: bufio.NewReaderSize(raw, readBuffer), budget: s.budgetOf(l), maxBytes: s.opt.RequestMaxBytes,
-		ioTimeout: s.opt.Patience,
+		ioTimeout: s.opt.Patience, oversized: s.noteOversized,
 	}
 	c.out = sender{conn: raw, ioTimeout: s.opt.Patience}
 	c.lastRequest.Store(time.Now().UnixNano())

@@ -55,6 +55,7 @@ type reader struct {
 	maxBytes  int64
 	ioTimeout time.Duration // for memory, and for each chunk of a started frame
 	progress  progress
+	oversized func(bytes int64) // called for a Produce request above maxBytes; may be nil
 }
 
 // size reads the next frame's length. io.EOF means that the peer closed between frames.
@@ -68,10 +69,23 @@ func (r *reader) size() (int, error) {
 	}
 	n := int32(binary.BigEndian.Uint32(head))
 	if n <= 0 || int64(n) > r.maxBytes {
+		r.noteOversized(int64(n))
 		return 0, invalidSizeError(head, n, r.maxBytes)
 	}
 	_, _ = r.br.Discard(4)
 	return int(n), nil
+}
+
+// noteOversized reports a rejected frame if it is a Produce request within Kafka's default limit, which clients assume.
+func (r *reader) noteOversized(bytes int64) {
+	const sizeAndKey = 6
+	if r.oversized == nil || bytes <= 0 || bytes > DefaultRequestMaxBytes || r.br.Buffered() < sizeAndKey {
+		return
+	}
+	head, _ := r.br.Peek(sizeAndKey) // they are buffered
+	if kmsg.Key(binary.BigEndian.Uint16(head[4:])) == kmsg.Produce {
+		r.oversized(bytes)
+	}
 }
 
 // invalidSizeError guesses the protocol of a peer that sent an impossible frame size.

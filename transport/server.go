@@ -101,6 +101,7 @@ type Server struct {
 	ctx           context.Context
 	cancel        context.CancelFunc
 	nextID        atomic.Uint64
+	oversized     atomic.Pointer[oversizedRequest]
 	connsMax      atomic.Int64 // the current connection limit; written under mu
 
 	mu        sync.Mutex

@@ -100,7 +100,10 @@ func serverUsage(s transport.Usage) []dialect.LimitUsage {
 	case s.MemoryWait >= memoryWaitNear:
 		memory.State = dialect.LimitNear
 	}
-	return []dialect.LimitUsage{connections, memory}
+	request := newWriteUsage("limits.request_max_bytes", s.Oversized, s.RequestMax, fmt.Sprintf(
+		"a Produce request of %d bytes was rejected, and its retries will be; lower the producer's request size to %d bytes, or raise "+
+			"limits.request_max_bytes, which the container's memory limit caps", s.Oversized, s.RequestMax))
+	return []dialect.LimitUsage{connections, memory, request}
 }
 
 func producerUsage(states, limit int64) dialect.LimitUsage {

@@ -38,7 +38,9 @@ func (c *Client) viewSource(ctx context.Context, cluster *Cluster) (source kmsg.
 	ctx, cancel := context.WithTimeout(ctx, nodeTimeout)
 	defer cancel()
 	var mu sync.Mutex
-	_ = c.forEachNode(ctx, up(cluster.Nodes), func(id int32) { // an error means that no node responds
+	// A node that is cut off calls the others dead, but cannot fence them.
+	unfenced := slices.DeleteFunc(slices.Clone(cluster.Nodes), func(n Node) bool { return n.Fenced })
+	_ = c.forEachNode(ctx, unfenced, func(id int32) { // an error means that no node responds
 		node := c.Broker(int(id))
 		view, isCordwood, err := describeCluster(ctx, node)
 		if err != nil || !isCordwood {

@@ -69,6 +69,9 @@ func (p *snapshot) verdict(now *Now) Verdict {
 		if c.nodeStatus && len(p.nodeStatus) < len(p.view.Nodes) {
 			continue // a node's status is missing
 		}
+		if slices.Contains(c.reasons, client.NodeUnreachable) && slices.ContainsFunc(p.view.Nodes, sendsNoProbes) {
+			continue
+		}
 		if !slices.ContainsFunc(v.Reasons, func(r Reason) bool { return slices.Contains(c.reasons, r.ID) }) {
 			v.Fine = append(v.Fine, c.text)
 		}
@@ -82,6 +85,9 @@ func (p *snapshot) verdict(now *Now) Verdict {
 	v.AtRisk, v.Careful = p.atRisk(), p.stopWarning()
 	return v
 }
+
+// sendsNoProbes reports whether a node is too old to check that it reaches the others.
+func sendsNoProbes(n client.Node) bool { return n.MaxLevel < metadata.PartialFailureLevel }
 
 func severity(level string) int {
 	return slices.Index([]string{levelInfo, levelOK, levelWarning, levelRisk, levelCritical}, level)

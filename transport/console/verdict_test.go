@@ -19,7 +19,7 @@ func three(t *testing.T, gone []int32, inSync ...[]int32) *snapshot {
 	t.Helper()
 	p := &snapshot{at: time.Now(), view: &client.View{Cluster: client.Cluster{Controller: 1}}, health: &client.Health{}}
 	for id := int32(1); id <= 3; id++ {
-		n := client.Node{ID: id, State: dialect.NodeAlive, Voter: true}
+		n := client.Node{ID: id, State: dialect.NodeAlive, Voter: true, MaxLevel: metadata.LatestLevel}
 		for _, g := range gone {
 			if g == id {
 				n.State = dialect.NodeDead
@@ -41,6 +41,14 @@ func three(t *testing.T, gone []int32, inSync ...[]int32) *snapshot {
 	p.counts, p.stopImpact = countPartitions(p.view.Topics), lazyStopImpact(p.view)
 	p.nodeStatus = []client.NodeFacts{{Node: 1}, {Node: 2}, {Node: 3}}
 	return p
+}
+
+func TestVerdictClaimsNoReachabilityWithoutProbes(t *testing.T) {
+	p := three(t, nil, []int32{1, 2, 3})
+	p.view.Nodes[1].MaxLevel = metadata.ImportLevel
+	fine := p.verdict(&Now{}).Fine
+	require.Len(t, fine, len(checks)-1)
+	require.NotContains(t, fine, "All nodes reach each other")
 }
 
 func TestVerdictIsQuietWhereAllIsWell(t *testing.T) {
