@@ -33,9 +33,9 @@ type zonedCluster struct {
 }
 
 // startZoned starts the nodes in random order, and waits until each rack has one voter.
-func startZoned(t *testing.T, nodes int) *zonedCluster {
+func startZoned(t *testing.T, nodes int, edges *harness.EdgeOptions) *zonedCluster {
 	zoneOf := func(node int) string { return zones[(node-1)*len(zones)/nodes] }
-	opt := harness.Options{Rack: zoneOf, Edges: &harness.EdgeOptions{}, Settings: "topics: { internal_partitions: 6 }"}
+	opt := harness.Options{Rack: zoneOf, Edges: edges, Settings: "topics: { internal_partitions: 6 }"}
 	c := &zonedCluster{e2e.Prepare(t, nodes, opt), t, map[string][]*harness.Node{}}
 	for _, i := range e2e.Random(t).Perm(nodes) {
 		n := c.Nodes[i]
@@ -89,7 +89,18 @@ func (c *zonedCluster) restart(rack string) {
 	c.awaitHealthy()
 }
 
-func (c *zonedCluster) isolate(rack string) {
+// isolate cuts a rack off from the others or, without proxies, pauses its nodes.
+func (c *zonedCluster) isolate(rack string) (heal func()) {
+	if c.Edges == nil {
+		for _, n := range c.racks[rack] {
+			require.NoError(c.t, n.Pause())
+		}
+		return func() {
+			for _, n := range c.racks[rack] {
+				require.NoError(c.t, n.Resume())
+			}
+		}
+	}
 	for _, inside := range c.racks[rack] {
 		for _, other := range c.Nodes {
 			if !slices.Contains(c.racks[rack], other) {
@@ -98,16 +109,13 @@ func (c *zonedCluster) isolate(rack string) {
 			}
 		}
 	}
+	return c.Edges.Heal
 }
 
 // predictWritable returns the partitions that topic safety calls safe without a rack.
 func (c *zonedCluster) predictWritable(topic, rack string) (writable []int32) {
-	var ids []int32
-	for _, n := range c.racks[rack] {
-		ids = append(ids, int32(n.ID))
-	}
 	var safety struct{ Partitions []client.Safety }
-	c.CLIf("topic safety %s --if-down %s -o json", topic, client.IDList(ids)).RequireExit(0).DecodeJSON(&safety)
+	c.CLIf("topic safety %s --if-rack-down %s -o json", topic, rack).RequireExit(0).DecodeJSON(&safety)
 	for _, p := range safety.Partitions {
 		if p.Ranges[0].IfDown == promise.FateSafe {
 			writable = append(writable, p.Partition)
@@ -154,9 +162,10 @@ func (c *zonedCluster) awaitService(name string) {
 
 func TestRackLossIsSurvived(t *testing.T) {
 	e2e.OptIn(t, "racks")
-	for _, nodes := range []int{6, 12} {
+	// The proxies between twelve nodes would overload a small machine.
+	for nodes, edges := range map[int]*harness.EdgeOptions{6: {}, 12: nil} {
 		t.Run(fmt.Sprint(nodes, " nodes"), func(t *testing.T) {
-			c := startZoned(t, nodes)
+			c := startZoned(t, nodes, edges)
 			c.createTopics()
 			c.awaitService("at first")
 			require.NotContains(t, c.CLI("health").Stdout, client.RackCritical)
@@ -169,9 +178,9 @@ func TestRackLossIsSurvived(t *testing.T) {
 				c.kill(rack)
 				c.awaitService("killed " + rack)
 				c.restart(rack)
-				c.isolate(rack)
+				heal := c.isolate(rack)
 				c.awaitService("isolated " + rack)
-				c.Edges.Heal()
+				heal()
 			}
 		})
 	}
@@ -179,7 +188,7 @@ func TestRackLossIsSurvived(t *testing.T) {
 
 func TestRackThatWasDownAtCreationIsReportedAndRepaired(t *testing.T) {
 	e2e.OptIn(t, "racks")
-	c := startZoned(t, 6)
+	c := startZoned(t, 6, nil)
 	c.kill("z3")
 	for _, n := range c.racks["z3"] {
 		e2e.AwaitFenced(t, c.Nodes[0], n, e2e.LongWait)
@@ -194,6 +203,10 @@ func TestRackThatWasDownAtCreationIsReportedAndRepaired(t *testing.T) {
 		}
 	}
 	require.Positive(t, e2e.Metric(t, c.Nodes[c.Info().Controller-1], `cordwood_rack_critical_partitions{rack="z1"}`))
+
+	require.Contains(t, c.CLIf("topic safety isr --if-rack-down z1").RequireExit(0).Stdout, "which stops consumer groups")
+	require.Contains(t, c.CLIf("node drain --rack z1 --dry-run").RequireExit(8).Stdout, "refuses acks=all while this rack is stopped")
+	require.Contains(t, c.CLIf("node drain --rack z4").Stderr, `no node is in rack "z4"`)
 
 	predicted := map[string][]int32{}
 	for _, rule := range bothRules {
@@ -212,11 +225,12 @@ func TestRackThatWasDownAtCreationIsReportedAndRepaired(t *testing.T) {
 	}
 	c.restart("z1")
 
-	c.CLI("cluster", "balance", "--yes").RequireExit(0)
+	c.CLI("cluster", "balance").RequireExit(0)
 	e2e.Await(t, e2e.LongWait, "no critical rack", func() error {
 		r := c.CLI("health")
 		return e2e.Check(r.Code == 0 && !strings.Contains(r.Stdout, client.RackCritical), r)
 	})
+	require.Regexp(t, `1,2 +drained +0 +yes`, c.CLIf("node drain --rack z1").RequireExit(0).Stdout)
 	c.kill("z1")
 	c.awaitService("after the balance")
 }

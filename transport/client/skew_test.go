@@ -46,7 +46,8 @@ func TestSkewIsAWarning(t *testing.T) {
 			for i, rack := range racks {
 				v.Nodes[i].Rack = rack
 			}
-			v.Topics[0].Partitions[0] = partition(0, 1, metadata.RuleISR, []int32{1, 3, 4}, nil) // in three racks
+			p := &v.Topics[0].Partitions[0]
+			p.Replicas, p.ISR = []int32{1, 3, 4}, []int32{1, 3, 4} // in three racks
 			then(v, facts)
 		}
 	}

@@ -4,6 +4,7 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
@@ -15,7 +16,7 @@ import (
 // DrainView is the state of a drain, and what depends on the node.
 type DrainView struct {
 	APIVersion string             `json:"apiVersion"`
-	Node       int32              `json:"node"`
+	Node       int32              `json:"node"`    // with --rack, the first of Nodes
 	Status     string             `json:"status"`  // drained, draining while leaderships are left, possible after --dry-run, or cancelled
 	MayStop    bool               `json:"mayStop"` // no partition depends on the node
 	Leads      []client.Dependent `json:"leads"`   // partitions that it still leads
@@ -23,10 +24,19 @@ type DrainView struct {
 	Exposed    []string           `json:"exposed"` // other partitions that do so if one more node fails meanwhile
 
 	Hidden int `json:"hiddenReplicas,omitempty"` // of topics that the user may not describe; with any, MayStop is false
+
+	Nodes []int32 `json:"nodes,omitempty"` // with --rack
 }
 
 // Names implements cli.View.
-func (v *DrainView) Names() []string { return (&nodeDoneView{Node: v.Node}).Names() }
+func (v *DrainView) Names() []string { return strings.Split(client.IDList(v.drained()), ",") }
+
+func (v *DrainView) drained() []int32 {
+	if len(v.Nodes) > 0 {
+		return v.Nodes
+	}
+	return []int32{v.Node}
+}
 
 // Table implements cli.View.
 func (v *DrainView) Table(w io.Writer, wide bool) {
@@ -34,7 +44,7 @@ func (v *DrainView) Table(w io.Writer, wide bool) {
 	if v.Hidden > 0 && len(v.Leads)+len(v.Refuse) == 0 {
 		mayStop = "unknown"
 	}
-	fmt.Fprintf(w, "NODE\tSTATUS\tLEADS\tMAY STOP\n%d\t%s\t%d\t%s\n", v.Node, v.Status, len(v.Leads), mayStop)
+	fmt.Fprintf(w, "NODE\tSTATUS\tLEADS\tMAY STOP\n%s\t%s\t%d\t%s\n", client.IDList(v.drained()), v.Status, len(v.Leads), mayStop)
 	list := func(what, defaultReason string, all []client.Dependent) {
 		for i, d := range all {
 			if !wide && i == cli.DetailsShown {
@@ -53,8 +63,12 @@ func (v *DrainView) Table(w io.Writer, wide bool) {
 	if v.Hidden > 0 {
 		fmt.Fprintf(w, "  not checked: %s of topics that you are not authorized to describe\n", cli.Count(v.Hidden, "replica"))
 	}
-	list("is still led by this node", "no other replica can take over at the moment; see cordwood health", v.Leads)
-	list("refuses acks=all while this node is stopped", "another replica is catching up", v.Refuse)
+	subject := "this node"
+	if len(v.Nodes) > 0 {
+		subject = "this rack"
+	}
+	list("is still led by "+subject, "no other replica can take over at the moment; see cordwood health", v.Leads)
+	list("refuses acks=all while "+subject+" is stopped", "another replica is catching up", v.Refuse)
 	if len(v.Exposed) > 0 {
 		fmt.Fprintf(w, "  if one more node fails while this one is stopped, acks=all is refused by %s\n", partitionSummary(v.Exposed, wide))
 	}
@@ -62,6 +76,7 @@ func (v *DrainView) Table(w io.Writer, wide bool) {
 
 type drainOptions struct {
 	node    int32
+	rack    string
 	cancel  bool
 	dryRun  bool
 	waitFor time.Duration
@@ -69,16 +84,19 @@ type drainOptions struct {
 
 func newNodeDrain(a *cli.App) *cobra.Command {
 	var o drainOptions
+	var wholeRack bool
 	cmd := &cobra.Command{Use: "drain NODE", Short: "Move all leaderships away from a node before you stop it",
 		Long: "Move all leaderships away from a node, and wait until it may be stopped without a failed write: until the other\n" +
 			"replicas are in sync and nodes that restart are back. Its own replicas stay in sync.\n" +
-			"The node leads nothing until it restarts or --cancel.\n\n" +
+			"The node leads nothing until it restarts or --cancel. With --rack, the argument names a rack, whose nodes stop together.\n\n" +
 			"The exit code is 0 if no partition depends on the node, and 8 if some do: the output names them.\n" +
 			"It is also 8 if the node hosts topics that you are not authorized to describe.",
-		Example: "  cordwood node drain 2 && ssh n2 systemctl restart cordwood",
+		Example: "  cordwood node drain 2 && ssh n2 systemctl restart cordwood\n  cordwood node drain --rack eu-west-1a",
 		Args:    cli.Takes(1, 1, "a node id"),
 		RunE: func(cmd *cobra.Command, args []string) (err error) {
-			if o.node, err = cli.NodeID(args[0]); err != nil {
+			if wholeRack && args[0] != "" {
+				o.rack = args[0]
+			} else if o.node, err = cli.NodeID(args[0]); err != nil {
 				return err
 			}
 			if o.cancel && o.dryRun {
@@ -87,6 +105,7 @@ func newNodeDrain(a *cli.App) *cobra.Command {
 			return a.Show(cmd.Context(), &DrainView{}, func(ctx context.Context) (cli.View, error) { return drain(ctx, a, &o) })
 		}}
 	f := cmd.Flags()
+	f.BoolVar(&wholeRack, "rack", false, "Drain all nodes of the rack that the argument names")
 	f.BoolVar(&o.cancel, "cancel", false, "Let the node lead again; its leaderships return by themselves")
 	f.BoolVar(&o.dryRun, "dry-run", false, "Only show what depends on the node")
 	f.DurationVar(&o.waitFor, "wait-for", time.Minute, "How long to wait until the node may be stopped")
@@ -100,6 +119,9 @@ func drain(ctx context.Context, a *cli.App, o *drainOptions) (cli.View, error) {
 		cluster, err := c.Cluster(ctx)
 		if err != nil {
 			return err
+		}
+		if o.rack != "" {
+			return drainRack(ctx, c, cluster, o, v)
 		}
 		switch n := cluster.Node(o.node); {
 		case n == nil:
@@ -130,6 +152,31 @@ func drain(ctx context.Context, a *cli.App, o *drainOptions) (cli.View, error) {
 	return v, nil
 }
 
+// drainRack drains the running nodes of a rack or cancels that, and stores all its nodes in v.
+func drainRack(ctx context.Context, c *client.Client, cluster *client.Cluster, o *drainOptions, v *DrainView) (err error) {
+	if v.Nodes, err = nodesInRack(cluster, o.rack); err != nil {
+		return err
+	}
+	v.Node = v.Nodes[0]
+	for _, id := range v.Nodes {
+		if !cluster.Node(id).Up() {
+			continue
+		}
+		if err := c.DrainNode(ctx, id, !o.cancel, client.ChangeOptions{DryRun: o.dryRun}); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+func nodesInRack(cluster *client.Cluster, rack string) ([]int32, error) {
+	ids := cluster.NodesInRack(rack)
+	if len(ids) == 0 {
+		return nil, cli.NewFailure(cli.ExitNotFound, "no node is in rack %q: cordwood node list shows the racks", rack)
+	}
+	return ids, nil
+}
+
 // waitForDrain polls until waiting can no longer change the node's dependents, and stores them in v.
 func waitForDrain(ctx context.Context, a *cli.App, o *drainOptions, v *DrainView) error {
 	ctx, cancel := context.WithTimeout(ctx, o.waitFor+a.Timeout)
@@ -141,9 +188,13 @@ func waitForDrain(ctx context.Context, a *cli.App, o *drainOptions, v *DrainView
 	defer c.Close()
 	progress := a.NewProgress(time.Second)
 	defer progress.Clear()
+	subject := fmt.Sprint("node ", o.node)
+	if o.rack != "" {
+		subject = "rack " + o.rack
+	}
 	var dependents cli.Countdown
 	for deadline := time.Now().Add(o.waitFor); ; {
-		l, err := c.Leaving(ctx, o.node)
+		l, err := c.LeavingTogether(ctx, v.drained())
 		if err != nil {
 			return err
 		}
@@ -156,7 +207,7 @@ func waitForDrain(ctx context.Context, a *cli.App, o *drainOptions, v *DrainView
 			v.Exposed = append([]string{}, l.Exposed...)
 			return nil
 		}
-		text := fmt.Sprintf("node %d still leads %s; %d need it to accept acks=all", o.node, cli.Count(len(l.Leads), "partition"), len(l.Refuse))
+		text := fmt.Sprintf("%s still leads %s; %d need it to accept acks=all", subject, cli.Count(len(l.Leads), "partition"), len(l.Refuse))
 		if len(l.Away) > 0 {
 			text += "; waiting for nodes that are down: " + client.IDList(l.Away)
 		}

@@ -5,16 +5,19 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 
 	"github.com/spf13/cobra"
 
 	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/fsm/metadata"
 	"cordwood/transport/client"
 )
 
 type safetiesView struct {
-	APIVersion string          `json:"apiVersion"`
-	Partitions []client.Safety `json:"partitions"`
+	APIVersion string            `json:"apiVersion"`
+	Partitions []client.Safety   `json:"partitions"`
+	RackRisks  []client.RackRisk `json:"rackRisks,omitempty"` // with --if-rack-down
 
 	ifDown []int32
 }
@@ -34,10 +37,38 @@ func (v *safetiesView) Table(w io.Writer, _ bool) {
 		}
 		(&safetyDiagram{&v.Partitions[i], v.ifDown}).write(w)
 	}
+	if len(v.RackRisks) > 0 {
+		fmt.Fprintln(w)
+	}
+	for _, risk := range v.RackRisks {
+		fmt.Fprintln(w, risk)
+	}
+}
+
+// assumeRackDown adds the nodes of a rack to ifDown, and what its loss does to the topic, the controller and the internal topics.
+func (v *safetiesView) assumeRackDown(ctx context.Context, c *client.Client, rack, topic string) error {
+	view, err := c.View(ctx)
+	if err != nil {
+		return err
+	}
+	ids, err := nodesInRack(&view.Cluster, rack)
+	if err != nil {
+		return err
+	}
+	v.ifDown = append(v.ifDown, ids...)
+	slices.Sort(v.ifDown)
+	v.ifDown = slices.Compact(v.ifDown)
+	for _, risk := range view.RackRisks() {
+		concernsTopic := risk.Topic == topic || risk.Topic == metadata.MetadataTopic || metadata.InternalTopic(risk.Topic)
+		if risk.Rack == rack && concernsTopic {
+			v.RackRisks = append(v.RackRisks, risk)
+		}
+	}
+	return nil
 }
 
 func newTopicSafety(a *cli.App) *cobra.Command {
-	var down string
+	var down, rack string
 	cmd := &cobra.Command{Use: "safety NAME[/PARTITION]", Short: "Show which nodes hold which records, and what is lost if nodes die",
 		Args: cli.Takes(1, 1, "a topic or a partition"),
 		Long: "Show how far each replica's log reaches, in memory and on disk, and what happens to the records when nodes die.\n\n" +
@@ -58,7 +89,13 @@ func newTopicSafety(a *cli.App) *cobra.Command {
 				return err
 			}
 			return a.ShowResult(cmd.Context(), &safetiesView{}, func(ctx context.Context, c *client.Client) (cli.View, error) {
-				partitions, err := c.Safety(ctx, topic, partition, downIDs)
+				v := &safetiesView{APIVersion: cli.APIVersion, ifDown: slices.Clone(downIDs)}
+				if rack != "" {
+					if err := v.assumeRackDown(ctx, c, rack, topic); err != nil {
+						return nil, err
+					}
+				}
+				partitions, err := c.Safety(ctx, topic, partition, v.ifDown)
 				var unknown *client.NoNodeError
 				if errors.As(err, &unknown) {
 					err = fmt.Errorf("--if-down: %w", err)
@@ -66,9 +103,11 @@ func newTopicSafety(a *cli.App) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				return &safetiesView{cli.APIVersion, partitions, downIDs}, nil
+				v.Partitions = partitions
+				return v, nil
 			})
 		}}
 	cmd.Flags().StringVar(&down, "if-down", "", "Nodes to assume dead, such as 1,2")
+	cmd.Flags().StringVar(&rack, "if-rack-down", "", "Rack to assume dead; also checks the controller and the internal topics")
 	return a.Shaped(cmd, &safetiesView{})
 }
