@@ -69,7 +69,7 @@ func (c *Compose) Nemesis() nemesis.Cluster { return c.Cluster }
 
 // Able implements Place.
 func (c *Compose) Able(fault string) error {
-	if fault == "slowlink" {
+	if fault == "slowlink" || fault == "bandwidth" {
 		return fmt.Errorf("%w: %s cannot delay traffic between containers", nemesis.ErrCannot, fault)
 	}
 	return nil

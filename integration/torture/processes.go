@@ -22,6 +22,8 @@ type ProcessOptions struct {
 	Secured bool
 	// FollowerReads gives the nodes racks, and lets followers serve consumers.
 	FollowerReads bool
+	// Racks divides the nodes into so many racks. 0: none, or with FollowerReads one for each node.
+	Racks int
 	// RoundTrip is the constant round-trip time between any two nodes. Faults apply on top of it.
 	RoundTrip time.Duration
 	// Tiered gives the nodes an object store, which faults control.
@@ -54,6 +56,9 @@ func NewProcesses(opt ProcessOptions) (*Processes, error) {
 	}
 	if opt.FollowerReads {
 		enableFollowerReads(&o)
+	}
+	if opt.Racks > 0 {
+		o.Rack = consecutiveRacks(opt.Nodes, opt.Racks)
 	}
 	p := &Processes{}
 	var err error

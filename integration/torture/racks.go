@@ -20,6 +20,11 @@ func enableFollowerReads(o *harness.Options) {
 	o.Settings += "\nreplication: { replica_selector: rack }"
 }
 
+// consecutiveRacks puts neighbouring node ids into one rack, so that the first voters tend to share one and must be spread.
+func consecutiveRacks(nodes, racks int) func(node int) string {
+	return func(node int) string { return fmt.Sprint("z", 1+(node-1)%nodes*racks/nodes) }
+}
+
 // racksOf returns the sorted racks of a cluster's nodes.
 func racksOf(ctx context.Context, place Place) ([]string, error) {
 	c, err := kgo.NewClient(append(place.Security().Options(), kgo.SeedBrokers(place.Bootstrap()...))...)

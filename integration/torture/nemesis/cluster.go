@@ -85,6 +85,7 @@ type Member struct {
 	ID     int
 	Fenced bool
 	Voter  bool // Raft voter
+	Rack   string
 }
 
 // Partition is one partition of a View.

@@ -157,6 +157,9 @@ func (f *fake) WaitReady(ctx context.Context, id int) error {
 func (f *fake) View(ctx context.Context) (v View, err error) {
 	err = f.act("view", func() error {
 		v.Controller = f.nodes[0]
+		for _, id := range f.nodes {
+			v.Nodes = append(v.Nodes, Member{ID: id, Rack: fmt.Sprint("z", id%3)})
+		}
 		for _, p := range f.parts {
 			if p.Leader != 0 && (!f.running[p.Leader] || f.paused[p.Leader]) {
 				for _, id := range p.ISR {

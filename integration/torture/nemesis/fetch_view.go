@@ -19,7 +19,7 @@ func LookWith(ctx context.Context, s client.Security, address string) (View, err
 	}
 	v := View{Controller: int(seen.Controller)}
 	for _, n := range seen.Nodes {
-		v.Nodes = append(v.Nodes, Member{ID: int(n.ID), Fenced: n.Fenced, Voter: n.Voter})
+		v.Nodes = append(v.Nodes, Member{ID: int(n.ID), Fenced: n.Fenced, Voter: n.Voter, Rack: n.Rack})
 	}
 	for _, t := range seen.Topics {
 		for i := range t.Partitions {

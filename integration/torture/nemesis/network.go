@@ -189,6 +189,15 @@ func planSlow(_ context.Context, rng *rand.Rand, s *Site) (plan, error) {
 	return p, nil
 }
 
+func planBandwidth(_ context.Context, rng *rand.Rand, s *Site) (plan, error) {
+	nodes := s.c.Nodes()
+	ids := slices.Sorted(slices.Values(draw(rng, nodes, 1+rng.IntN(len(nodes)))))
+	rate := int64(32<<10) << rng.IntN(6)
+	return plan{nodes: ids, what: fmt.Sprintf("limited each link of %s to %d KiB/s", formatNodes(ids), rate>>10),
+		edges: between(ids, nodes),
+		do:    func(e Edges, from, to int) error { return e.Rate(from, to, rate) }}, nil
+}
+
 func planLoss(_ context.Context, rng *rand.Rand, s *Site) (plan, error) {
 	share := float64(10+rng.IntN(60)) / 100
 	nodes := s.c.Nodes()

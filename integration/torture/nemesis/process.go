@@ -22,11 +22,17 @@ func (k *kill) Start(ctx context.Context, rng *rand.Rand) ([]int, string, error)
 	if !k.all {
 		ids, how = k.s.target(ctx, rng)
 	}
-	if ids = k.s.reserve(k.kind.Name, ids); len(ids) == 0 {
-		return nil, "", k.errNoFreeNodes()
+	return k.killNodes(ctx, ids, how)
+}
+
+// killNodes kills those of the nodes that no other fault holds. how says how they were chosen.
+func (b *base) killNodes(ctx context.Context, ids []int, how string) ([]int, string, error) {
+	ids = b.s.reserve(b.kind.Name, ids)
+	if len(ids) == 0 {
+		return nil, "", b.errNoFreeNodes()
 	}
-	k.deferStart(ids)
-	err := each(ids, func(id int) error { return k.s.c.Kill(ctx, id) })
+	b.deferStart(ids)
+	err := each(ids, func(id int) error { return b.s.c.Kill(ctx, id) })
 	return ids, fmt.Sprintf("killed %s (%s)", formatNodes(ids), how), err
 }
 

@@ -233,8 +233,11 @@ func TestScheduleWithoutFaultsDoesNothing(t *testing.T) {
 func TestParse(t *testing.T) {
 	all, err := Parse("all")
 	require.NoError(t, err)
-	require.NotContains(t, all, Choice{"powerall", false})
-	require.Len(t, all, len(Kinds())-1)
+	onlyByName := []string{"powerall", "killrack", "cutrack", "bandwidth"}
+	for _, name := range onlyByName {
+		require.NotContains(t, all, Choice{name, false})
+	}
+	require.Len(t, all, len(Kinds())-len(onlyByName))
 
 	some, err := Parse("kill, pause")
 	require.NoError(t, err)

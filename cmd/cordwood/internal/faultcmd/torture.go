@@ -39,6 +39,7 @@ type tortureOptions struct {
 
 	transactions  bool
 	followerReads bool
+	racks         int
 	tiered        bool
 	shareGroup    bool
 
@@ -108,6 +109,7 @@ func NewTortureCommand(a *cli.App) *cobra.Command {
 	f.StringVar(&o.html, "html", "", "Write the report to this file, as one HTML page")
 	f.BoolVar(&o.secured, "secured", false, "Let clients use TLS and SASL; certificates and the password change every few seconds")
 	f.BoolVar(&o.transactions, "transactions", false, "Use transactions of both protocol versions, with delayed Produce and EndTxn requests")
+	f.IntVar(&o.racks, "racks", 0, "Divide the nodes into this many racks, for the faults killrack and cutrack")
 	f.BoolVar(&o.followerReads, "follower-reads", false, "Give nodes and consumers racks, so that consumers fetch from followers")
 	f.BoolVar(&o.tiered, "tiered", false, "Tier every topic that is not compacted, with minimal local retention; adds store faults")
 	f.BoolVar(&o.shareGroup, "share-group", false, "Also read all topics with a share group, and check its deliveries and dead letters")
@@ -144,6 +146,8 @@ func newTortureCheck(a *cli.App) *cobra.Command {
 }
 
 func (o *tortureOptions) check() error {
+	local := len(o.bootstrap) == 0 && o.compose == ""
+	hitsRacks := slices.Contains(o.faults, "killrack") || slices.Contains(o.faults, "cutrack")
 	switch {
 	case o.nodes < 3 || o.nodes > tortureMaxNodes:
 		return cli.Usage(fmt.Sprintf("--nodes %d: torture needs 3 to %d nodes", o.nodes, tortureMaxNodes))
@@ -163,6 +167,12 @@ func (o *tortureOptions) check() error {
 		return cli.Usage("--tiered is for local nodes, or with --bootstrap for nodes that have a tier.url")
 	case o.shareGroup && len(o.bootstrap) > 0:
 		return cli.Usage("--share-group changes broker configs, so it is not for a running cluster")
+	case o.racks < 0 || o.racks == 1 || o.racks > o.nodes:
+		return cli.Usage("--racks must be from 2 to --nodes")
+	case o.racks > 0 && !local:
+		return cli.Usage("--racks is for local nodes; others have their own node.rack")
+	case hitsRacks && local && o.racks == 0:
+		return cli.Usage("the faults killrack and cutrack need --racks")
 	case o.rate < 0:
 		return cli.Usage("--rate must not be negative")
 	}
@@ -206,6 +216,9 @@ func (o *tortureOptions) flags() []string {
 	}
 	if o.roundTrip > 0 {
 		out = append(out, fmt.Sprintf("--round-trip=%s", o.roundTrip))
+	}
+	if o.racks > 0 {
+		out = append(out, fmt.Sprintf("--racks=%d", o.racks))
 	}
 	if o.transactions {
 		out = append(out, "--transactions")
