@@ -154,31 +154,40 @@ func (d *Dir) loadCheckpoints(old session) (err error) {
 	return nil
 }
 
-// loadCheckpoint reads cordwood-checkpoint, whose offsets reveal a lost log tail.
+// loadCheckpoint reads cordwood-checkpoint, whose offsets reveal a lost log tail. A damaged file, or one that a settled directory lacks,
+// is reported and counts as empty; it is rebuilt later.
 func (d *Dir) loadCheckpoint(settled bool) (map[record.PartitionID]checkpointEntry, error) {
+	const consequence = "all logs are checked from their first record on, and after a crash by their leaders too"
+	none := map[record.PartitionID]checkpointEntry{}
 	b, err := readFile(d.fs, d.file(checkpointFile), smallFileMax)
-	if errors.Is(err, fs.ErrNotExist) && !settled {
-		return map[record.PartitionID]checkpointEntry{}, nil
+	if errors.Is(err, fs.ErrNotExist) {
+		if settled {
+			d.reportLost(checkpointFile, consequence, err)
+		}
+		return none, nil
 	}
-	if err != nil && !errors.Is(err, fs.ErrNotExist) {
+	if err != nil {
 		return nil, err
 	}
-	sums := d.marks.current.Checkpoint
-	switch {
-	case err != nil:
-	case len(b) == 0:
-		err = fmt.Errorf("%w: empty", errCheckpoint)
-	case len(sums) > 0 && !slices.Contains(sums, checksum(b)):
-		err = fmt.Errorf("%w: %w", errCheckpoint, errChecksum)
-	default:
-		var m map[record.PartitionID]checkpointEntry
-		if m, err = decodeCheckpointEntries(b); err == nil {
-			d.checkpointSum = checksum(b)
-			return m, nil
-		}
+	entries, err := d.verifyCheckpoint(b)
+	if err != nil {
+		d.reportLost(checkpointFile, consequence, err)
+		return none, nil
 	}
-	d.reportLost(checkpointFile, "all logs are checked from their first record on, and after a crash by their leaders too", err)
-	return map[record.PartitionID]checkpointEntry{}, nil //nolint:nilerr // the file is rebuilt
+	d.checkpointSum = checksum(b)
+	return entries, nil
+}
+
+// verifyCheckpoint decodes the file, unless it contradicts the checksums that were stored for it.
+func (d *Dir) verifyCheckpoint(b []byte) (map[record.PartitionID]checkpointEntry, error) {
+	if len(b) == 0 {
+		return nil, fmt.Errorf("%w: empty", errCheckpoint)
+	}
+	sums := d.marks.current.Checkpoint
+	if len(sums) > 0 && !slices.Contains(sums, checksum(b)) {
+		return nil, fmt.Errorf("%w: %w", errCheckpoint, errChecksum)
+	}
+	return decodeCheckpointEntries(b)
 }
 
 // loadHosted reads the hosted entries. If they are lost, the checkpoint and the clean shutdown record name the partitions, and

@@ -1,10 +1,6 @@
 package logstore
 
-import (
-	"time"
-
-	"cordwood/fsm/clock"
-)
+import "time"
 
 // Clock is a wall clock that is checked against those of other nodes. Its methods are called concurrently and must not block.
 type Clock interface {
@@ -16,25 +12,38 @@ type Clock interface {
 	Held() time.Duration
 }
 
-// maxClockCorrection is the largest difference between clocks that is left alone.
-const maxClockCorrection = clock.MaxCorrection
+// maxClockCorrection is the largest difference between clocks that is left alone, as in the node's checked clock.
+const maxClockCorrection = time.Minute
 
 // notChecked is the time of expiry while the Clock has no checked time. Nothing has expired by then.
 var notChecked = time.UnixMilli(0)
 
 // retentionClock measures ages in a directory without a Clock. A wall clock that is set forward by years must not delete everything at
 // once, so a jump ahead is ignored until the next start. A jump back is accepted: records only live longer. Not safe for concurrent use.
-type retentionClock struct{ steady clock.Steady }
+type retentionClock struct {
+	// Both are the time at which the process started: by the last reading, and by the first one plus all corrections.
+	origin, accepted time.Time
+}
 
 // at returns the time to use when the wall clock shows wall and the process has run for uptime. jumped is how far the wall clock has
 // jumped since the last sample, 0 if it did not.
 func (c *retentionClock) at(wall time.Time, uptime time.Duration) (now time.Time, jumped time.Duration) {
-	jumped = c.steady.Observe(clock.Reading{Wall: wall, Uptime: uptime})
+	origin := wall.Round(0).Add(-uptime)
+	if c.origin.IsZero() {
+		c.origin, c.accepted = origin, origin
+	}
+	step := origin.Sub(c.origin)
+	c.origin = origin
+	if step.Abs() > maxClockCorrection {
+		jumped = step
+	} else {
+		c.accepted = c.accepted.Add(step)
+	}
 	return wall.Add(-c.skew()), jumped
 }
 
 // skew returns how far the wall clock is ahead of the retention clock.
-func (c *retentionClock) skew() time.Duration { return c.steady.Ahead() }
+func (c *retentionClock) skew() time.Duration { return max(0, c.origin.Sub(c.accepted)) }
 
 // ClockHeld returns how far the wall clock has jumped ahead of the retention clock.
 func (d *Dir) ClockHeld() time.Duration {
