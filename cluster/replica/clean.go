@@ -4,6 +4,7 @@ import (
 	"context"
 	"time"
 
+	"cordwood/cluster/internal/pace"
 	"cordwood/cluster/loop"
 	"cordwood/fsm/metadata"
 	"cordwood/logstore"
@@ -14,7 +15,7 @@ const cleanBurst = 10 * time.Millisecond
 
 // cleanLoop compacts logs one at a time, dirtiest first, and polls for more every CleanInterval.
 func (m *Manager) cleanLoop(ctx context.Context) {
-	var rate cleanRate
+	var rate pace.Limiter
 	throttle := func(n int) error { return m.throttleCleaner(ctx, &rate, n) }
 	for loop.Sleep(ctx, m.opt.CleanInterval) {
 		for ctx.Err() == nil && m.cleanNext(throttle) != nil {
@@ -26,36 +27,15 @@ func (m *Manager) cleanLoop(ctx context.Context) {
 const cleanRatePoll = 250 * time.Millisecond
 
 // throttleCleaner waits until n more bytes are within the compaction rate, or the rate changes.
-func (m *Manager) throttleCleaner(ctx context.Context, rate *cleanRate, n int) error {
-	if limit := m.compactionRate.Load(); limit != rate.bytes {
-		*rate = cleanRate{bytes: limit}
+func (m *Manager) throttleCleaner(ctx context.Context, rate *pace.Limiter, n int) error {
+	if limit := m.compactionRate.Load(); limit != rate.Rate {
+		*rate = pace.Limiter{Rate: limit, Ahead: cleanBurst}
 	}
-	wait := rate.wait(n, m.now())
-	for wait > 0 && m.compactionRate.Load() == rate.bytes && loop.Sleep(ctx, min(wait, cleanRatePoll)) {
+	wait := rate.Delay(n, m.now())
+	for wait > 0 && m.compactionRate.Load() == rate.Rate && loop.Sleep(ctx, min(wait, cleanRatePoll)) {
 		wait -= cleanRatePoll
 	}
 	return ctx.Err()
-}
-
-// cleanRate throttles compaction. Unused capacity does not accumulate.
-type cleanRate struct {
-	bytes    int64     // per second; 0: no limit
-	nextFree time.Time // when the bytes so far are within the rate
-}
-
-// wait returns how long to wait after n more bytes.
-func (r *cleanRate) wait(n int, now time.Time) time.Duration {
-	if r.bytes <= 0 {
-		return 0
-	}
-	if r.nextFree.Before(now) {
-		r.nextFree = now
-	}
-	r.nextFree = r.nextFree.Add(time.Duration(float64(n) / float64(r.bytes) * float64(time.Second)))
-	if ahead := r.nextFree.Sub(now); ahead > cleanBurst {
-		return ahead
-	}
-	return 0
 }
 
 // cleanNext compacts the log that needs it most, and returns it; nil if none does.

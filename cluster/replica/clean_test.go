@@ -6,6 +6,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/cluster/internal/pace"
 	"cordwood/logstore/record"
 )
 
@@ -33,12 +34,12 @@ func TestCompactionLeavesAQuarantinedLogAlone(t *testing.T) {
 }
 
 func TestCompactionDoesNotMakeUpForSlowTimes(t *testing.T) {
-	r := cleanRate{bytes: 1000}
+	r := pace.Limiter{Rate: 1000, Ahead: cleanBurst}
 	now := time.UnixMilli(0)
-	require.Zero(t, r.wait(5, now), "a little ahead")
-	require.Equal(t, 105*time.Millisecond, r.wait(100, now))
+	require.Zero(t, r.Delay(5, now), "a little ahead")
+	require.Equal(t, 105*time.Millisecond, r.Delay(100, now))
 	now = now.Add(time.Hour) // compressing took longer than the rate asks for
-	require.Equal(t, time.Second, r.wait(1000, now))
-	require.Equal(t, 3*time.Second, r.wait(2000, now))
-	require.Zero(t, new(cleanRate).wait(1<<30, now), "without a limit")
+	require.Equal(t, time.Second, r.Delay(1000, now))
+	require.Equal(t, 3*time.Second, r.Delay(2000, now))
+	require.Zero(t, new(pace.Limiter).Delay(1<<30, now), "without a limit")
 }

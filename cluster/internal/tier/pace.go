@@ -5,6 +5,7 @@ import (
 	"sync"
 	"time"
 
+	"cordwood/cluster/internal/pace"
 	"cordwood/cluster/loop"
 	"cordwood/logstore/store"
 )
@@ -18,14 +19,10 @@ func NewPace(bytesPerSecond int64) store.Pace {
 		return nil
 	}
 	var mu sync.Mutex
-	var paidUntil time.Time
+	limiter := pace.Limiter{Rate: bytesPerSecond, CatchUp: paceBurst}
 	return func(ctx context.Context, n int) error {
 		mu.Lock()
-		if earliest := time.Now().Add(-paceBurst); paidUntil.Before(earliest) {
-			paidUntil = earliest
-		}
-		paidUntil = paidUntil.Add(time.Duration(n) * time.Second / time.Duration(bytesPerSecond))
-		wait := time.Until(paidUntil)
+		wait := limiter.Delay(n, time.Now())
 		mu.Unlock()
 		loop.Sleep(ctx, wait)
 		return ctx.Err()
