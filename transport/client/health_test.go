@@ -95,7 +95,8 @@ func TestHealthNamesTheCauseOfALoss(t *testing.T) {
 	} {
 		var h Health
 		h.addLosses([]Topic{{Partitions: []Partition{{Topic: "t"}}}}, facts)
-		require.Equal(t, []Reason{{DataLossPossible, 1, []string{"t/0: records from offset " + want}, nil, []TopicPartition{{"t", 0}}}}, h.Reasons)
+		require.Equal(t, []Reason{{DataLossPossible, 1, []string{"t/0: records from offset " + want}, nil,
+			[]TopicPartition{{"t", 0}}}}, h.Reasons)
 	}
 }
 
