@@ -32,7 +32,7 @@ func drawn(facts promise.WhatIf, down ...int32) string {
 	var b bytes.Buffer
 	tw := tabwriter.NewWriter(&b, 0, 8, 2, ' ', 0)
 	(&safetiesView{Partitions: []client.Safety{s}, ifDown: down}).Table(tw, false)
-	tw.Flush()
+	_ = tw.Flush() // into memory
 	return b.String()
 }
 

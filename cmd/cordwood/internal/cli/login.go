@@ -220,7 +220,7 @@ func (a *App) PromptPassword(ctx context.Context, prompt string) (string, error)
 		if tty, err = os.OpenFile("/dev/tty", os.O_RDWR, 0); err != nil {
 			return "", missing
 		}
-		defer tty.Close()
+		defer func() { _ = tty.Close() }()
 	}
 	fd := int(tty.Fd())
 	before, err := term.GetState(fd)

@@ -16,7 +16,7 @@ func BadAddresses(t *testing.T) (refuses, silent, web string) {
 	t.Helper()
 	l, err := net.Listen("tcp", "127.0.0.1:0") // the kernel accepts connections, and nobody reads them
 	require.NoError(t, err)
-	t.Cleanup(func() { l.Close() })
+	t.Cleanup(func() { _ = l.Close() })
 	server := httptest.NewServer(http.NotFoundHandler())
 	t.Cleanup(server.Close)
 	return "127.0.0.1:1", l.Addr().String(), server.Listener.Addr().String()

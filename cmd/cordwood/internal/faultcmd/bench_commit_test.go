@@ -9,6 +9,8 @@ import (
 	"testing"
 	"text/tabwriter"
 
+	"github.com/stretchr/testify/require"
+
 	"cordwood/cmd/cordwood/internal/cli"
 	"cordwood/cmd/cordwood/internal/clitest"
 	"cordwood/transport/client"
@@ -42,7 +44,7 @@ func TestBenchTableShowsWhatEachRuleSurvives(t *testing.T) {
 	var b bytes.Buffer
 	tw := tabwriter.NewWriter(&b, 0, 8, 2, ' ', 0)
 	v.Table(tw, false)
-	tw.Flush()
+	require.NoError(t, tw.Flush())
 	clitest.Golden(t, "bench-commit.txt", b.String())
 }
 

@@ -50,7 +50,7 @@ func reset(ctx context.Context, a *cli.App, dir string, yes bool) error {
 	if err != nil {
 		return fmt.Errorf("lock %s: %w", dir, err)
 	}
-	defer lock.Close()
+	defer func() { _ = lock.Close() }()
 	if err := a.Confirm(ctx, yes, fmt.Sprintf("deleting %s in %s", about, dir)); err != nil {
 		return err
 	}
