@@ -63,7 +63,7 @@ var rules = []rule{
 	{"transport/rpc", "transport transport/certs", "it sends requests to other nodes and does not know what they mean"},
 	{"transport", "transport/internal/limit logstore/record transport/certs", "connections do not know what the requests on them mean"},
 
-	{"cluster/broker", "cluster/ transport/ configs fsm/access fsm/clock fsm/metadata fsm/control fsm/partition fsm/group fsm/txn " +
+	{"cluster/broker", "cluster/ transport/ configs fsm/access fsm/metadata fsm/control fsm/partition fsm/group fsm/txn " +
 		"fsm/promise logstore/",
 		"it connects the parts of a node, and does not depend on commands or tests"},
 	{"cluster/controller/internal/raftstore", "logstore/vfs", "it stores raft's entries without interpreting them"},

@@ -13,6 +13,8 @@ import (
 	"github.com/prometheus/client_golang/prometheus"
 
 	"cordwood/cluster/audit"
+	"cordwood/cluster/broker/internal/history"
+	"cordwood/cluster/broker/internal/nodeclock"
 	"cordwood/cluster/controller"
 	"cordwood/cluster/coordinator"
 	"cordwood/cluster/internal/share"
@@ -66,7 +68,7 @@ type Broker struct {
 	fs           vfs.FS
 	fault        *vfs.Fault       // nil without dev_mode
 	localWall    func() time.Time // the wall clock, unchecked
-	clock        *nodeClock       // its checked time is for every decision that destroys state
+	clock        *nodeclock.Clock // its checked time is for every decision that destroys state
 	wall         func() time.Time // clock.Stamp, for timestamps and display; timeouts use the monotonic clock
 	fetchDelay   atomic.Int64     // nanoseconds by which replication is delayed; 0 without dev_mode
 	files        descriptors
@@ -78,7 +80,7 @@ type Broker struct {
 	defaults     *metadata.Defaults
 	dynamic      metadata.DynamicConfigs // as last applied by applyDynamicConfigs
 	deltas       *deltas
-	history      *history
+	history      *history.History
 	members      *membership.Membership
 	controller   *controller.Controller
 	pool         *rpc.Pool
@@ -134,7 +136,7 @@ func New(opt Options) (*Broker, error) {
 	}
 	b := &Broker{
 		opt: opt, cfg: opt.Config, begun: time.Now(), log: opt.Logger.With("node", opt.Config.Node.ID), defaults: defaults,
-		registry: prometheus.NewRegistry(), deltas: newDeltas(), history: newHistory(), events: newEvents(),
+		registry: prometheus.NewRegistry(), deltas: newDeltas(), history: history.New(), events: newEvents(),
 		httpLogLimit: loop.NewLogLimiter(time.Minute),
 		diskLatency:  newLatencySampler(), certs: map[certs.Files]*certs.Store{}, fatal: make(chan error, 1),
 	}

@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/cluster/broker/internal/nodeclock"
 	"cordwood/logstore"
 	"cordwood/transport/dialect"
 )
@@ -17,20 +18,19 @@ const purposeClock = "clock"
 
 // openClock creates the node's clock. It precedes the opening of the data directory, which overwrites the traces of the last process.
 func (b *Broker) openClock() {
-	b.clock = &nodeClock{
-		self: b.cfg.Node.ID, local: b.localWall, uptime: func() time.Duration { return time.Since(b.begun) },
-		voters: b.voterIDs, ask: b.askTime, log: b.log.With("component", "session"),
-		stored: logstore.StoredTime(b.fs, b.cfg.Node.DataDir),
-	}
-	b.clock.init()
+	b.clock = nodeclock.New(nodeclock.Options{
+		Self: b.cfg.Node.ID, Local: b.localWall, Uptime: func() time.Duration { return time.Since(b.begun) },
+		Voters: b.voterIDs, Ask: b.askTime, Log: b.log.With("component", "session"),
+		Stored: logstore.StoredTime(b.fs, b.cfg.Node.DataDir),
+	})
 	b.wall = b.clock.Stamp
 }
 
 // startClock begins to check the clock. The metadata must be current, because it names the voters and their addresses.
 func (b *Broker) startClock(starting, running context.Context) {
-	b.loops.Go(func() { b.clock.run(running) })
-	b.clock.awaitFirstCheck(starting)
-	b.loops.Go(func() { b.clock.storeLoop(running, b.dir.StoreTime) })
+	b.loops.Go(func() { b.clock.Run(running) })
+	b.clock.AwaitFirstCheck(starting)
+	b.loops.Go(func() { b.clock.StoreLoop(running, b.dir.StoreTime) })
 }
 
 // voterIDs returns the voters of this node's raft configuration.

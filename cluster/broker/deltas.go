@@ -40,7 +40,7 @@ func (b *Broker) published(_ *metadata.Image, d metadata.Delta) {
 	if b.registered.Load() {
 		at = b.wall()
 	}
-	b.history.note(&d, at)
+	b.history.Note(&d, at)
 	b.events.note(&d, at)
 	b.formerLeaders.record(&d, time.Now().Add(b.cfg.Cluster.SessionTimeout.Std()))
 	b.deltas.put(d)

@@ -17,9 +17,9 @@ func (b *Broker) facts() dialect.NodeFacts {
 		DiskStop: b.cfg.Storage.DiskStop.Int64(), DiskFull: b.replicas.DiskFull(), Drained: b.session.drainedByOperator.Load(),
 	}
 	image := b.controller.Image()
-	f.Losses = b.history.recentLosses(image, b.wall())
+	f.Losses = b.history.RecentLosses(image, b.wall())
 	f.Transactions = longTransactions(b.replicas.OldestTxns(), image, b.wall(), b.longestTxnTimeout())
-	f.Clock = b.clock.status().facts()
+	f.Clock = b.clock.Status().Facts()
 	f.WeakOffsets = b.weakOffsets(image)
 	f.Writes = b.writeFacts()
 	f.Mirrors = b.mirrorFacts()

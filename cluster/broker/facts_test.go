@@ -29,7 +29,7 @@ func TestCountsOpenDescriptors(t *testing.T) {
 }
 
 func TestReportsLongTransactions(t *testing.T) {
-	w, topic := &world{t: t, state: metadata.NewState(), h: newHistory()}, record.NewTopicID()
+	w, topic := &world{t: t, state: metadata.NewState()}, record.NewTopicID()
 	w.apply(&metadata.SetCluster{ClusterID: "c", Level: metadata.LatestLevel})
 	w.addBroker(0)
 	w.apply(&metadata.CreateTopics{Topics: []metadata.NewTopic{{ID: topic, Name: "t", Assignment: [][]int32{{0}, {0}, {0}, {0}}}}})
@@ -49,7 +49,7 @@ func TestReportsLongTransactions(t *testing.T) {
 }
 
 func TestReportsWeakOffsetsOnceTransactionsAreUsed(t *testing.T) {
-	w, b := &world{t: t, state: metadata.NewState(), h: newHistory()}, &Broker{defaults: &metadata.Defaults{}}
+	w, b := &world{t: t, state: metadata.NewState()}, &Broker{defaults: &metadata.Defaults{}}
 	w.apply(&metadata.SetCluster{ClusterID: "c", Level: metadata.LatestLevel})
 	w.addBroker(0)
 	for _, name := range []string{metadata.OffsetsTopic, metadata.TransactionsTopic} {

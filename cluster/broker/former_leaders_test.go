@@ -14,7 +14,7 @@ import (
 )
 
 func TestFormerLeaseLastsUntilReleasedFencedOrExpired(t *testing.T) {
-	w := &world{t: t, state: metadata.NewState(), h: newHistory()}
+	w := &world{t: t, state: metadata.NewState()}
 	w.apply(&metadata.SetCluster{ClusterID: "c", Level: metadata.LatestLevel})
 	for node := range int32(4) {
 		w.addBroker(node + 1)

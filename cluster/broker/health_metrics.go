@@ -63,7 +63,7 @@ func (m *healthMetrics) Collect(ch chan<- prometheus.Metric) {
 		}
 	}
 	lost := map[record.PartitionID]bool{} // a partition has one entry for each cause
-	for _, l := range b.history.recentLosses(image, now) {
+	for _, l := range b.history.RecentLosses(image, now) {
 		lost[record.PartitionID{Topic: image.Topic(l.Topic).ID, Partition: l.Partition}] = true
 	}
 	set(m.losses, float64(len(lost)))

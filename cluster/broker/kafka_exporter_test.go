@@ -16,7 +16,7 @@ import (
 // exporterWorld has nodes 1 to 3 and topic t.
 func exporterWorld(t *testing.T, assignment ...[]int32) *world {
 	t.Helper()
-	w := &world{t: t, state: metadata.NewState(), h: newHistory()}
+	w := &world{t: t, state: metadata.NewState()}
 	w.apply(&metadata.SetCluster{ClusterID: "c", Level: metadata.LatestLevel})
 	for id := range int32(3) {
 		w.addBroker(id + 1)

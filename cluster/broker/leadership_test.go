@@ -100,7 +100,7 @@ func (w *world) elect(id record.PartitionID, leader int32) {
 }
 
 func TestLeadershipHoldsOnlyForItsEpochAndAReachedIndex(t *testing.T) {
-	w := &world{t: t, state: metadata.NewState(), h: newHistory()}
+	w := &world{t: t, state: metadata.NewState()}
 	w.apply(&metadata.SetCluster{ClusterID: "c", Level: metadata.LatestLevel})
 	for _, id := range []int32{1, 2} {
 		w.addBroker(id)

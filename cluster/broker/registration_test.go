@@ -9,7 +9,7 @@ import (
 )
 
 func TestRestartClassIsTheOneOfThisRegistration(t *testing.T) {
-	w := &world{t: t, state: metadata.NewState(), h: newHistory()}
+	w := &world{t: t, state: metadata.NewState()}
 	w.apply(&metadata.SetCluster{ClusterID: "c", Level: metadata.LatestLevel})
 	register := func(incarnation string, change func(*metadata.RegisterBroker)) (epoch int64) {
 		cmd := &metadata.RegisterBroker{BootOK: true, Broker: metadata.Broker{

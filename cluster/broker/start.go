@@ -9,6 +9,7 @@ import (
 	"log/slog"
 	"time"
 
+	"cordwood/cluster/broker/internal/nodeclock"
 	"cordwood/cluster/controller"
 	"cordwood/cluster/membership"
 	"cordwood/cluster/replica"
@@ -58,7 +59,7 @@ func (b *Broker) open(ctx context.Context) error {
 	b.session = newSession(b.up, b.cfg.Cluster.HeartbeatInterval.Std(), b.registration, b.log.With("component", "session"))
 	b.session.diskLatency = b.reportedDiskLatency
 	b.session.unreachable = b.prober.unreachable
-	b.session.clockSkewed = b.clock.wrong
+	b.session.clockSkewed = b.clock.Wrong
 	if err := b.openReplicas(); err != nil {
 		return err
 	}
@@ -75,7 +76,7 @@ func (b *Broker) open(ctx context.Context) error {
 		return err
 	}
 	b.registry.MustRegister(newHealthMetrics(b), newWriteMetrics(b), mirrorMetrics{b}, shareMetrics{b}, clusterInfo{b})
-	b.registry.MustRegister(newClockMetrics(b.clock))
+	b.registry.MustRegister(nodeclock.NewMetrics(b.clock))
 	b.registry.MustRegister(limitMetrics{b}, tierMetrics{b})
 	b.meter = b.newMeter()
 	b.declared = b.newDeclaredTopics()
@@ -128,11 +129,11 @@ func (b *Broker) newHandlers() *api.Handlers {
 			Samples: b.meter.Answer, InitialTopicConfigs: initialTopicConfigs(b.cfg.Topics), MaxPartitions: b.cfg.Limits.PartitionsMax,
 		},
 		Metadata: &metadataView{b.controller, b.up}, Replicas: b.replicas, Controller: b.up.controller,
-		ProducerIDs: newProducerIDs(b.up, b.session.epoch.Load), Peers: peers{b.up}, Groups: b.groups, History: b.history.of,
+		ProducerIDs: newProducerIDs(b.up, b.session.epoch.Load), Peers: peers{b.up}, Groups: b.groups, History: b.history.Of,
 		Transactions: b.transactions, TxnPeers: newTxnPeers(b.up), Operations: b.controller,
 		Login: b.checker(), Shares: b.shares,
 		TxnLogs: b.newTxnLogs(), ImportLogs: b.replicas, SteadyLatency: b.replicas.SteadyLatency, TierAdmin: newTierAdmin(b),
-		Removed: b.history.lastRemoved, IsolatedFor: b.isolatedFor, SessionExpired: b.expiry.expired,
+		Removed: b.history.LastRemoved, IsolatedFor: b.isolatedFor, SessionExpired: b.expiry.expired,
 	}, api.Options{Logger: b.log.With("component", "api"), Wall: b.wall,
 		WaitingBytes: b.cfg.Limits.InflightBytes.Int64() / 8, PackingBytes: b.cfg.Limits.InflightBytes.Int64() / 8})
 	if b.audit != nil {

@@ -11,7 +11,7 @@ import (
 )
 
 func TestSyncGateWaitsForMetadataAndForTheOldVoterToBeRemoved(t *testing.T) {
-	w := &world{t: t, state: metadata.NewState(), h: newHistory()}
+	w := &world{t: t, state: metadata.NewState()}
 	w.apply(&metadata.SetCluster{ClusterID: "c", Level: metadata.LatestLevel})
 	w.addBroker(1)
 	s := syncState{node: 1, applied: 9, image: w.state.Image()}
@@ -27,7 +27,7 @@ func TestSyncGateWaitsForMetadataAndForTheOldVoterToBeRemoved(t *testing.T) {
 }
 
 func TestSyncGateWaitsForReplicasThatHaveALeader(t *testing.T) {
-	w := &world{t: t, state: metadata.NewState(), h: newHistory()}
+	w := &world{t: t, state: metadata.NewState()}
 	w.apply(&metadata.SetCluster{ClusterID: "c", Level: metadata.LatestLevel})
 	for id := range int32(3) {
 		w.addBroker(id)

@@ -136,9 +136,7 @@ func (b *Broker) reportTxnLoss(open partition.OpenTxn) {
 		"kind", metadata.EventDataLoss, "topic", topic, "partition", open.Partition.Partition, "producerId", open.ProducerID,
 		"producerEpoch", open.ProducerEpoch, "firstOffset", open.FirstOffset)
 	b.controller.CountDataLoss()
-	b.history.mu.Lock()
-	b.history.addLoss(lossKey{PartitionID: open.Partition, transaction: true}, possibleLoss{from: open.FirstOffset, at: now})
-	b.history.mu.Unlock()
+	b.history.NoteTransactionLoss(open.Partition, open.FirstOffset, now)
 	text := fmt.Sprintf("%s/%d may have lost records from offset %d: aborted a transaction of producer %d whose outcome is unknown",
 		topic, open.Partition.Partition, open.FirstOffset, open.ProducerID)
 	b.events.mu.Lock()

@@ -1,4 +1,4 @@
-package broker
+package nodeclock
 
 import (
 	"log/slog"
@@ -10,17 +10,18 @@ import (
 	"cordwood/transport/dialect"
 )
 
-// clockStatus is the state of the node's clock, for the log, health and metrics.
-type clockStatus struct {
+// Status is the state of the node's clock, for the log, health and metrics.
+type Status struct {
 	clock.View
 	waiting       bool // for longer than a normal start
 	agreed, wrong bool
 	skew, held    time.Duration
 }
 
-func (c *nodeClock) status() clockStatus {
+// Status returns the current state.
+func (c *Clock) Status() Status {
 	view, now := c.view.Load(), c.read()
-	s := clockStatus{View: *view, wrong: view.Wrong(now), held: view.Held(now)}
+	s := Status{View: *view, wrong: view.Wrong(now), held: view.Held(now)}
 	s.skew, s.agreed = view.Skew(now)
 	began := time.Duration(c.began.Load())
 	overdue := began > 0 && now.Uptime-began > clockLearnGrace
@@ -28,7 +29,8 @@ func (c *nodeClock) status() clockStatus {
 	return s
 }
 
-func (s clockStatus) facts() *dialect.ClockFacts {
+// Facts returns the state as a node reports it.
+func (s Status) Facts() *dialect.ClockFacts {
 	return &dialect.ClockFacts{
 		Agreed: s.agreed, Skew: s.skew.Milliseconds(), Wrong: s.wrong, Held: s.held.Milliseconds(),
 		Waiting: s.waiting, Gap: s.Gap.Milliseconds(), WaitLeft: s.WaitLeft.Milliseconds(), Unverified: s.State == clock.Unverified,
@@ -36,7 +38,7 @@ func (s clockStatus) facts() *dialect.ClockFacts {
 }
 
 // logChanges logs what differs from an earlier status, and a jump of the local clock since then.
-func (s clockStatus) logChanges(log *slog.Logger, was clockStatus, jumped time.Duration) {
+func (s Status) logChanges(log *slog.Logger, was Status, jumped time.Duration) {
 	switch {
 	case jumped != 0 && s.held > 0:
 		log.Warn("the wall clock jumped: retention ignores the jump; if the clock is right now, restart the node",
@@ -68,13 +70,14 @@ func (s clockStatus) logChanges(log *slog.Logger, was clockStatus, jumped time.D
 	}
 }
 
-// clockMetrics exports the clockStatus.
+// clockMetrics exports the Status.
 type clockMetrics struct {
-	clock                            *nodeClock
+	clock                            *Clock
 	skew, wrong, waiting, unverified *prometheus.Desc
 }
 
-func newClockMetrics(c *nodeClock) *clockMetrics {
+// NewMetrics returns the metrics of a clock.
+func NewMetrics(c *Clock) prometheus.Collector {
 	d := func(name, help string) *prometheus.Desc {
 		return prometheus.NewDesc("cordwood_clock_"+name, help, nil, nil)
 	}
@@ -103,7 +106,7 @@ func (m *clockMetrics) Collect(ch chan<- prometheus.Metric) {
 		}
 		ch <- prometheus.MustNewConstMetric(d, prometheus.GaugeValue, value)
 	}
-	s := m.clock.status()
+	s := m.clock.Status()
 	ch <- prometheus.MustNewConstMetric(m.skew, prometheus.GaugeValue, s.skew.Seconds())
 	flag(m.wrong, s.wrong)
 	flag(m.waiting, s.waiting)

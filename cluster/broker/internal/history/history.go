@@ -1,4 +1,5 @@
-package broker
+// Package history remembers recent changes and possible losses of partitions, in memory.
+package history
 
 import (
 	"slices"
@@ -15,9 +16,9 @@ const (
 	maxChanges             = 50_000
 )
 
-// history keeps the latest metadata changes of each partition for `cordwood partition history`. Raft's FSM goroutine writes to it, so
+// History keeps the latest metadata changes of each partition for `cordwood partition history`. Raft's FSM goroutine writes to it, so
 // it must be cheap: a change stores two pointers.
-type history struct {
+type History struct {
 	mu           sync.Mutex                             // guards the fields below; never held over I/O
 	changes      map[record.PartitionID][]metadata.Past // oldest first; at most perPartition entries each
 	perPartition int                                    // in [1, maxChangesPerPartition]; never increases
@@ -29,14 +30,15 @@ type history struct {
 	removedAt time.Time // zero: before this node's start
 }
 
-func newHistory() *history {
-	return &history{
+// New returns an empty history.
+func New() *History {
+	return &History{
 		changes: map[record.PartitionID][]metadata.Past{}, perPartition: maxChangesPerPartition, losses: map[lossKey]possibleLoss{},
 	}
 }
 
-// note records a delta. at is its time, or zero while the node replays metadata from before its start.
-func (h *history) note(d *metadata.Delta, at time.Time) {
+// Note records a delta. at is its time, or zero while the node replays metadata from before its start.
+func (h *History) Note(d *metadata.Delta, at time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	h.noteRemoved(d, at)
@@ -71,7 +73,7 @@ func (h *history) note(d *metadata.Delta, at time.Time) {
 }
 
 // noteRemoved remembers the last node that was removed. The caller holds mu.
-func (h *history) noteRemoved(d *metadata.Delta, at time.Time) {
+func (h *History) noteRemoved(d *metadata.Delta, at time.Time) {
 	if at.IsZero() || len(d.Brokers) == 0 && !d.Full {
 		return
 	}
@@ -82,15 +84,15 @@ func (h *history) noteRemoved(d *metadata.Delta, at time.Time) {
 	}
 }
 
-// lastRemoved returns the node that was removed from the cluster last, and when; a zero time if none was since this node's start.
-func (h *history) lastRemoved() (node int32, at time.Time) {
+// LastRemoved returns the node that was removed from the cluster last, and when; a zero time if none was since this node's start.
+func (h *History) LastRemoved() (node int32, at time.Time) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	return h.removed, h.removedAt
 }
 
 // keep adds a change and drops the oldest ones beyond the bounds. The caller holds mu.
-func (h *history) keep(id record.PartitionID, p metadata.Past) {
+func (h *History) keep(id record.PartitionID, p metadata.Past) {
 	h.changes[id] = append(h.changes[id], p)
 	h.total++
 	h.trim(id)
@@ -103,7 +105,7 @@ func (h *history) keep(id record.PartitionID, p metadata.Past) {
 }
 
 // trim drops a partition's oldest changes beyond h.perPartition. The caller holds mu.
-func (h *history) trim(id record.PartitionID) {
+func (h *History) trim(id record.PartitionID) {
 	l := h.changes[id]
 	if more := len(l) - h.perPartition; more > 0 {
 		h.changes[id] = slices.Clone(l[more:]) // a copy, so that the old entries can be freed
@@ -111,8 +113,8 @@ func (h *history) trim(id record.PartitionID) {
 	}
 }
 
-// of returns the changes of one partition, oldest first.
-func (h *history) of(id record.PartitionID) []metadata.HistoryEntry {
+// Of returns the changes of one partition, oldest first.
+func (h *History) Of(id record.PartitionID) []metadata.HistoryEntry {
 	h.mu.Lock()
 	changes := slices.Clone(h.changes[id])
 	h.mu.Unlock()

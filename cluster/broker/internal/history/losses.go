@@ -1,4 +1,4 @@
-package broker
+package history
 
 import (
 	"maps"
@@ -27,7 +27,7 @@ type possibleLoss struct {
 }
 
 // noteLosses records the unsafe elections of a delta, and the ranges that it gives up. The caller holds mu.
-func (h *history) noteLosses(d *metadata.Delta, at time.Time) {
+func (h *History) noteLosses(d *metadata.Delta, at time.Time) {
 	for _, e := range d.Events {
 		switch {
 		case e.Unsafe != nil:
@@ -39,8 +39,15 @@ func (h *history) noteLosses(d *metadata.Delta, at time.Time) {
 	}
 }
 
+// NoteTransactionLoss records the abort of a transaction with an unknown outcome, which began at an offset.
+func (h *History) NoteTransactionLoss(id record.PartitionID, from int64, at time.Time) {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	h.addLoss(lossKey{PartitionID: id, transaction: true}, possibleLoss{from: from, at: at})
+}
+
 // addLoss records that a partition may have lost records. The caller holds mu.
-func (h *history) addLoss(id lossKey, loss possibleLoss) {
+func (h *History) addLoss(id lossKey, loss possibleLoss) {
 	if earlier, ok := h.losses[id]; ok && loss.at.Sub(earlier.at) < lossReportPeriod {
 		loss.from = min(loss.from, earlier.from)
 		loss.end = max(loss.end, earlier.end)
@@ -48,8 +55,8 @@ func (h *history) addLoss(id lossKey, loss possibleLoss) {
 	h.losses[id] = loss
 }
 
-// recentLosses returns the partitions that may have lost records within lossReportPeriod, in no particular order.
-func (h *history) recentLosses(image *metadata.Image, now time.Time) (out []dialect.PossibleLoss) {
+// RecentLosses returns the partitions that may have lost records within lossReportPeriod, in no particular order.
+func (h *History) RecentLosses(image *metadata.Image, now time.Time) (out []dialect.PossibleLoss) {
 	h.mu.Lock()
 	losses := maps.Clone(h.losses)
 	h.mu.Unlock()

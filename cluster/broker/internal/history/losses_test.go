@@ -1,4 +1,4 @@
-package broker
+package history
 
 import (
 	"testing"
@@ -12,7 +12,7 @@ import (
 )
 
 func TestPossibleLossIsReportedForAnHour(t *testing.T) {
-	w := &world{t: t, state: metadata.NewState(), h: newHistory()}
+	w := &world{t: t, state: metadata.NewState(), h: New()}
 	w.apply(&metadata.SetCluster{ClusterID: "c", Level: metadata.LatestLevel})
 	w.addBroker(1)
 	id := record.PartitionID{Topic: record.NewTopicID()}
@@ -23,15 +23,15 @@ func TestPossibleLossIsReportedForAnHour(t *testing.T) {
 	}
 	image, now := w.state.Image(), time.Unix(1e9, 0)
 	elect(1, time.Time{})
-	require.Empty(t, w.h.recentLosses(image, now), "replaying an old election must not report it again")
+	require.Empty(t, w.h.RecentLosses(image, now), "replaying an old election must not report it again")
 	elect(5, now)
 	elect(9, now)
-	require.Equal(t, []dialect.PossibleLoss{{Topic: "t", From: 5}}, w.h.recentLosses(image, now.Add(time.Hour-1)))
-	require.Empty(t, w.h.recentLosses(image, now.Add(time.Hour)))
+	require.Equal(t, []dialect.PossibleLoss{{Topic: "t", From: 5}}, w.h.RecentLosses(image, now.Add(time.Hour-1)))
+	require.Empty(t, w.h.RecentLosses(image, now.Add(time.Hour)))
 
 	later := now.Add(time.Hour)
 	w.h.noteLosses(&metadata.Delta{Events: []metadata.Event{
 		{Partition: id, Range: &metadata.LostRange{From: 30, End: 40}}, {Partition: id, Range: &metadata.LostRange{From: 10, End: 20}},
 	}}, later)
-	require.Equal(t, []dialect.PossibleLoss{{Topic: "t", From: 10, End: 40}}, w.h.recentLosses(image, later))
+	require.Equal(t, []dialect.PossibleLoss{{Topic: "t", From: 10, End: 40}}, w.h.RecentLosses(image, later))
 }

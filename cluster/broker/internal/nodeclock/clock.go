@@ -1,4 +1,5 @@
-package broker
+// Package nodeclock checks a node's wall clock against those of the voters.
+package nodeclock
 
 import (
 	"context"
@@ -21,16 +22,21 @@ const (
 	clockLearnGrace = 10 * time.Second
 )
 
-// nodeClock runs a clock.Checker: it reads the local clock, polls the voters, and publishes the view. It needs no controller. Safe for
+// Options connect a Clock to its node.
+type Options struct {
+	Self   int32
+	Stored time.Time            // the last checked time of the previous process; zero if there was none
+	Local  func() time.Time     // the wall clock, unchecked
+	Uptime func() time.Duration // monotonic
+	Voters func() []int32
+	Ask    func(ctx context.Context, node int32) (time.Time, error) // reads a peer's wall clock
+	Log    *slog.Logger
+}
+
+// Clock runs a clock.Checker: it reads the local clock, polls the voters, and publishes the view. It needs no controller. Safe for
 // concurrent use; reading a time takes no lock.
-type nodeClock struct {
-	self   int32
-	stored time.Time            // the last checked time of the previous process; zero if there was none
-	local  func() time.Time     // the wall clock, unchecked
-	uptime func() time.Duration // monotonic
-	voters func() []int32
-	ask    func(ctx context.Context, node int32) (time.Time, error) // reads a peer's wall clock
-	log    *slog.Logger
+type Clock struct {
+	opt Options
 
 	arrived loop.Waker // a poll has ended
 	view    atomic.Pointer[clock.View]
@@ -47,42 +53,46 @@ type clockPoll struct {
 	next     time.Duration // uptime at which the next one is due
 }
 
-// init makes the clock readable.
-func (c *nodeClock) init() {
-	c.checker, c.polls = clock.NewChecker(c.self, c.stored), map[int32]clockPoll{}
+// New returns a clock that is readable at once, and checked while Run runs.
+func New(opt Options) *Clock {
+	c := &Clock{opt: opt}
+	c.checker, c.polls = clock.NewChecker(c.opt.Self, c.opt.Stored), map[int32]clockPoll{}
 	c.arrived = loop.NewWaker()
 	view := c.checker.View()
 	c.view.Store(&view)
+	return c
 }
 
-func (c *nodeClock) read() clock.Reading { return clock.Reading{Wall: c.local(), Uptime: c.uptime()} }
+func (c *Clock) read() clock.Reading {
+	return clock.Reading{Wall: c.opt.Local(), Uptime: c.opt.Uptime()}
+}
 
 // Checked implements logstore.Clock.
-func (c *nodeClock) Checked() (time.Time, bool) { return c.view.Load().Checked(c.read()) }
+func (c *Clock) Checked() (time.Time, bool) { return c.view.Load().Checked(c.read()) }
 
 // Stamp implements logstore.Clock.
-func (c *nodeClock) Stamp() time.Time { return c.view.Load().Stamp(c.read()) }
+func (c *Clock) Stamp() time.Time { return c.view.Load().Stamp(c.read()) }
 
 // Held implements logstore.Clock.
-func (c *nodeClock) Held() time.Duration { return c.view.Load().Held(c.read()) }
+func (c *Clock) Held() time.Duration { return c.view.Load().Held(c.read()) }
 
-// wrong reports whether the local clock is far from the majority's.
-func (c *nodeClock) wrong() bool { return c.view.Load().Wrong(c.read()) }
+// Wrong reports whether the local clock is far from the majority's.
+func (c *Clock) Wrong() bool { return c.view.Load().Wrong(c.read()) }
 
-// run keeps the view current until ctx ends.
-func (c *nodeClock) run(ctx context.Context) {
+// Run keeps the view current until ctx ends.
+func (c *Clock) Run(ctx context.Context) {
 	var requests sync.WaitGroup
 	defer requests.Wait()
-	c.began.Store(int64(c.uptime()))
-	var logged clockStatus
+	c.began.Store(int64(c.opt.Uptime()))
+	var logged Status
 	for {
-		voters := c.voters()
+		voters := c.opt.Voters()
 		jumped := c.update(voters)
 		for _, id := range c.beginPolls(voters) {
 			requests.Go(func() { c.poll(ctx, id) })
 		}
-		status := c.status()
-		status.logChanges(c.log, logged, jumped)
+		status := c.Status()
+		status.logChanges(c.opt.Log, logged, jumped)
 		logged = status
 		select {
 		case <-ctx.Done():
@@ -94,7 +104,7 @@ func (c *nodeClock) run(ctx context.Context) {
 }
 
 // update publishes a new view, and returns how far the local clock has jumped.
-func (c *nodeClock) update(voters []int32) (jumped time.Duration) {
+func (c *Clock) update(voters []int32) (jumped time.Duration) {
 	now := c.read()
 	c.mu.Lock()
 	defer c.mu.Unlock()
@@ -110,12 +120,12 @@ func (c *nodeClock) update(voters []int32) (jumped time.Duration) {
 }
 
 // beginPolls returns the voters that are due to be asked. A silent voter has one request in flight, and delays no other.
-func (c *nodeClock) beginPolls(voters []int32) (due []int32) {
-	now := c.uptime()
+func (c *Clock) beginPolls(voters []int32) (due []int32) {
+	now := c.opt.Uptime()
 	c.mu.Lock()
 	defer c.mu.Unlock()
 	for _, id := range voters {
-		if p := c.polls[id]; id != c.self && !p.inFlight && now >= p.next {
+		if p := c.polls[id]; id != c.opt.Self && !p.inFlight && now >= p.next {
 			c.polls[id] = clockPoll{inFlight: true}
 			due = append(due, id)
 		}
@@ -124,12 +134,12 @@ func (c *nodeClock) beginPolls(voters []int32) (due []int32) {
 }
 
 // poll reads one voter's clock. A failure is not logged: the state tells if too few voters respond.
-func (c *nodeClock) poll(ctx context.Context, id int32) {
+func (c *Clock) poll(ctx context.Context, id int32) {
 	ctx, cancel := context.WithTimeout(ctx, clock.MaxDelay)
 	defer cancel()
-	sent := c.uptime()
-	wall, err := c.ask(ctx, id)
-	received := c.uptime()
+	sent := c.opt.Uptime()
+	wall, err := c.opt.Ask(ctx, id)
+	received := c.opt.Uptime()
 	timely := err == nil && received-sent <= clock.MaxDelay // a paused process can miss the timeout
 	next := received + clockPollInterval
 	if !timely && received-time.Duration(c.began.Load()) < clockLearnGrace {
@@ -144,9 +154,9 @@ func (c *nodeClock) poll(ctx context.Context, id int32) {
 	c.arrived.Wake()
 }
 
-// awaitFirstCheck returns once the clock has been compared with the majority's, or after firstCheckTimeout. Recovery stamps the
+// AwaitFirstCheck returns once the clock has been compared with the majority's, or after firstCheckTimeout. Recovery stamps the
 // producers that it replays, and a node with a wrong clock should know that before it leads.
-func (c *nodeClock) awaitFirstCheck(ctx context.Context) {
+func (c *Clock) AwaitFirstCheck(ctx context.Context) {
 	ctx, cancel := context.WithTimeout(ctx, firstCheckTimeout)
 	defer cancel()
 	for !c.compared() && loop.Sleep(ctx, time.Millisecond) {
@@ -154,22 +164,22 @@ func (c *nodeClock) awaitFirstCheck(ctx context.Context) {
 }
 
 // compared reports whether a majority has agreed on a time, or there is none to ask.
-func (c *nodeClock) compared() bool {
+func (c *Clock) compared() bool {
 	view := c.view.Load()
 	_, agreed := view.Skew(c.read())
 	return agreed || view.State == clock.Alone || view.State == clock.Doubting
 }
 
-// storeLoop passes the checked time to store until ctx ends. While the node waits it keeps the time of the previous process, so a
+// StoreLoop passes the checked time to store until ctx ends. While the node waits it keeps the time of the previous process, so a
 // restart does not end a doubt.
-func (c *nodeClock) storeLoop(ctx context.Context, store func(time.Time) error) {
+func (c *Clock) StoreLoop(ctx context.Context, store func(time.Time) error) {
 	try := func(at time.Time) {
 		if err := store(at); err != nil {
-			c.log.Debug("failed to store the time", "err", err) // the directory reports a full or failed disk
+			c.opt.Log.Debug("failed to store the time", "err", err) // the directory reports a full or failed disk
 		}
 	}
-	if _, ok := c.Checked(); !ok && !c.stored.IsZero() {
-		try(c.stored) // it may come from a file time, which this start has changed
+	if _, ok := c.Checked(); !ok && !c.opt.Stored.IsZero() {
+		try(c.opt.Stored) // it may come from a file time, which this start has changed
 	}
 	for {
 		wait := clockUpdateInterval

@@ -1,4 +1,4 @@
-package broker
+package history
 
 import (
 	"fmt"
@@ -14,7 +14,7 @@ type world struct {
 	t     *testing.T
 	state *metadata.State
 	index uint64
-	h     *history
+	h     *History
 	at    time.Time
 }
 
@@ -30,7 +30,7 @@ func (w *world) apply(cmd metadata.Command) metadata.Result {
 			w.t.Fatal(err)
 		}
 	}
-	w.h.note(&d, w.at)
+	w.h.Note(&d, w.at)
 	return res
 }
 
@@ -45,7 +45,7 @@ func (w *world) addBroker(id int32) {
 }
 
 func TestHistoryKeepsNewestChangesInOrder(t *testing.T) {
-	w := &world{t: t, state: metadata.NewState(), h: newHistory()}
+	w := &world{t: t, state: metadata.NewState(), h: New()}
 	w.apply(&metadata.SetCluster{ClusterID: "c", Level: metadata.LatestLevel})
 	for id := range int32(2) {
 		w.addBroker(id)
@@ -58,11 +58,11 @@ func TestHistoryKeepsNewestChangesInOrder(t *testing.T) {
 		p := w.state.Image().Partition(id)
 		w.apply(&metadata.SetMinISR{Partition: id, PartitionEpoch: p.PartitionEpoch, MinISR: int32(1 + n%2)})
 	}
-	got := w.h.of(id)
+	got := w.h.Of(id)
 	if len(got) != maxChangesPerPartition || got[len(got)-1].PartitionEpoch != 30 || got[0].PartitionEpoch != 11 || got[0].Time != 1000 {
 		t.Fatalf("%d entries, %+v to %+v", len(got), got[0], got[len(got)-1])
 	}
-	other := w.h.of(record.PartitionID{Topic: topic, Partition: 1})
+	other := w.h.Of(record.PartitionID{Topic: topic, Partition: 1})
 	if len(other) != 1 || other[0].Time != 0 || other[0].Changes[0] != "created on 1,0, led by 1" {
 		t.Fatalf("%+v", other)
 	}
@@ -73,7 +73,7 @@ func TestHistoryKeepsNewestChangesInOrder(t *testing.T) {
 }
 
 func TestHistoryOfManyPartitionsKeepsFewerChangesOfEach(t *testing.T) {
-	h := newHistory()
+	h := New()
 	p := &metadata.Partition{}
 	for n := range maxChanges / 10 {
 		for range 21 {
@@ -91,7 +91,7 @@ func TestHistoryOfManyPartitionsKeepsFewerChangesOfEach(t *testing.T) {
 
 // Who removes a node loses what it knew of the users of topics.
 func TestHistoryKnowsTheLastNodeThatWasRemoved(t *testing.T) {
-	w := &world{t: t, state: metadata.NewState(), h: newHistory()}
+	w := &world{t: t, state: metadata.NewState(), h: New()}
 	w.apply(&metadata.SetCluster{ClusterID: "c", Level: metadata.LatestLevel})
 	for id := range int32(4) {
 		w.addBroker(id)
@@ -101,7 +101,7 @@ func TestHistoryKnowsTheLastNodeThatWasRemoved(t *testing.T) {
 		w.apply(&metadata.UnregisterBroker{ID: id})
 	}
 	remove(3)
-	if _, at := w.h.lastRemoved(); !at.IsZero() {
+	if _, at := w.h.LastRemoved(); !at.IsZero() {
 		t.Errorf("a removal of before the node's start counts since %s", at)
 	}
 	w.at = time.UnixMilli(1000)
@@ -109,14 +109,14 @@ func TestHistoryKnowsTheLastNodeThatWasRemoved(t *testing.T) {
 	remove(2)
 	w.at = time.UnixMilli(2000)
 	w.addBroker(4)
-	if id, at := w.h.lastRemoved(); id != 2 || !at.Equal(time.UnixMilli(1000)) {
+	if id, at := w.h.LastRemoved(); id != 2 || !at.Equal(time.UnixMilli(1000)) {
 		t.Errorf("node %d at %s", id, at)
 	}
 	before := w.state.Image()
 	remove(1)
-	w.h = newHistory()
-	w.h.note(&metadata.Delta{Full: true, Old: before, New: w.state.Image()}, w.at)
-	if id, at := w.h.lastRemoved(); id != 1 || !at.Equal(w.at) {
+	w.h = New()
+	w.h.Note(&metadata.Delta{Full: true, Old: before, New: w.state.Image()}, w.at)
+	if id, at := w.h.LastRemoved(); id != 1 || !at.Equal(w.at) {
 		t.Errorf("node %d at %s", id, at)
 	}
 }
