@@ -4,6 +4,7 @@ package loops
 
 import (
 	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,9 +13,29 @@ import (
 
 	"cordwood/integration/harness"
 	"cordwood/integration/internal/e2e"
+	"cordwood/transport/client"
 )
 
-// A response of replication.fetch_max_bytes takes longer on these links than a silent leader is given.
+// One batch takes longer on this link than a silent leader is given.
+func TestLowBandwidthLetsAFollowerCatchUp(t *testing.T) {
+	e2e.OptIn(t, "low-bandwidth")
+	e2e.Parallel(t)
+	const partitions, recordBytes, bytesPerSecond = 1, 900_000, 40_000
+	c := e2e.Start(t, 3, harness.Options{Edges: &harness.EdgeOptions{}})
+	c.CreateTopicOn("large", slices.Repeat([][]int32{{1, 2, 3}}, partitions))
+	c.AwaitInSync("large")
+	require.NoError(t, c.Edges.Set(1, 3, harness.Policy{ConnRate: bytesPerSecond}))
+	require.NoError(t, c.Node(3).Pause())
+	e2e.AwaitFenced(t, c.Node(1), c.Node(3), e2e.LongWait)
+	producer := e2e.At(t, c.Node(1).External).ManualClient(kgo.ProducerBatchCompression(kgo.NoCompression()))
+	for p := range int32(partitions) {
+		e2e.SendBatch(t, producer, "large", p, strings.Repeat("x", recordBytes/2)) // as key and as value
+	}
+	require.NoError(t, c.Node(3).Resume())
+	e2e.AwaitUnfenced(t, c.Node(1), c.Node(3), e2e.LongWait)
+	e2e.AwaitPartitions(t, c.Node(1), "large", e2e.LongWait, "node 3 is in sync", func(p client.Partition) bool { return len(p.ISR) == 3 })
+}
+
 func TestLowBandwidthCarriesEachRecordOnce(t *testing.T) {
 	e2e.OptIn(t, "low-bandwidth")
 	const partitions, recordBytes, bytesPerSecond = 24, 900_000, 800_000
