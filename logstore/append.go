@@ -48,7 +48,7 @@ func (l *Log) MayAppend() error {
 	if l.damaged.Load() != nil {
 		return record.ErrDamaged
 	}
-	return nil
+	return l.CheckProducerState()
 }
 
 // appendOne is Append with mu held.
@@ -57,6 +57,9 @@ func (l *Log) appendOne(cfg *LogConfig, batch []byte, h *record.Header, epoch in
 		return AppendInfo{}, err
 	}
 	end := l.view.Load().end
+	if err := l.CheckProducerState(); err != nil && h.HasProducer() {
+		return AppendInfo{}, err
+	}
 	if h.HasProducer() && h.IsControl() {
 		if err := l.producers.checkMarker(h, batch); err != nil {
 			return AppendInfo{}, err
@@ -265,6 +268,7 @@ func (l *Log) write(b []byte) error {
 	began := l.dir.now()
 	_, err := f.WriteAt(b, v.size)
 	if err == nil {
+		l.markAppend(v.end, began)
 		l.dir.opt.OnWrite(l.dir.now().Sub(began))
 		l.dir.queueWriteback(f, v.size, v.size+int64(len(b)))
 		return nil
@@ -288,6 +292,9 @@ func (l *Log) publishBatch(h *record.Header, b []byte) error {
 	if l.unsyncedSince.IsZero() {
 		l.unsyncedSince = l.dir.now()
 		newDeadline = newDeadline || l.config.Load().FlushMS > 0
+	}
+	if h.Count == 0 {
+		l.VerifyAllReads() // only a verified read finds the empty batches, which consumers must not get
 	}
 	l.idx.add(h, v.size)
 	if l.idx.maxTS == record.NoTimestamp {

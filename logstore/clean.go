@@ -83,10 +83,13 @@ func (l *Log) Uncleanable() string {
 // hw was read after v, and v has the outcome of each of these transactions.
 func (l *Log) cleanable(v *view, hw int64, cfg *LogConfig, wall time.Time) int64 {
 	end := v.start
-	if hw < l.txnUnknownBelow.Load() {
+	if hw < l.txnUnknownBelow.Load() || l.CheckProducerState() != nil {
 		return end
 	}
 	limit := min(v.active().base, v.stable(hw))
+	if damaged := l.DamagedRanges(); len(damaged) > 0 {
+		limit = min(limit, damaged[0].segment)
+	}
 	for _, s := range v.segs[:len(v.segs)-1] {
 		tooRecent := cfg.MinCompactionLagMS > 0 && s.maxTS > wall.UnixMilli()-cfg.MinCompactionLagMS
 		if s.end > limit || tooRecent {
@@ -189,6 +192,8 @@ func (d *Dir) CleanNext(eligible func(*Log) bool, throttle func(bytes int) error
 			logmsg.TombstonesGoneBelow, next.Compacted().Gone, "took", d.now().Sub(began).Round(time.Millisecond))...)
 	case errors.Is(err, errLogChanged), errors.Is(err, errCompactionAborted), errors.Is(err, record.ErrClosed):
 		d.logger.Debug("compaction aborted by a log change or shutdown", append(attrs, "err", err)...)
+	case errors.Is(err, record.ErrDamagedRange) && next.damage.current.Load() != nil:
+		d.logger.Debug("compaction waits for a repair", append(attrs, "err", err)...)
 	default:
 		f := &cleanFailure{reason: err.Error(), since: now, backoff: minCleanBackoff}
 		if last := next.cleanFailure.Load(); last != nil {

@@ -15,6 +15,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"cordwood/logstore/record"
 	"cordwood/logstore/vfs"
 )
@@ -394,10 +396,11 @@ func TestConsumerFindsDamageOfACompactedLog(t *testing.T) {
 	if _, err := f.WriteAt([]byte{0x7f}, size+8); err != nil {
 		t.Fatal(err)
 	}
-	info, err := w.log.ReadVisible(at, 1<<20, w.log.EndOffset(), true)
-	if _, damaged := w.log.Damaged(); !errors.Is(err, record.ErrDamaged) || !damaged {
-		t.Fatalf("read at %d: %d bytes, %v, damaged %v", at, info.Bytes, err, damaged)
+	for range 2 { // the batch is fresh, so only the retry verifies it
+		_, err = w.log.ReadVisible(at, 1<<20, w.log.EndOffset(), true)
+		require.ErrorIs(t, err, record.ErrDamagedRange)
 	}
+	require.Equal(t, [][2]int64{{at, at + 1}}, rangeOffsets(w.log))
 }
 
 // TestTombstonesCanStayForever: delete.retention.ms may be the greatest number there is.

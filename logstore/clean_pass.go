@@ -218,33 +218,24 @@ func (p *pass) forEachBatch(v *view, i int, f func(h *record.Header, b []byte) e
 		return err
 	}
 	defer file.release()
-	s := record.Scan(file.f, 0, v.segs[i].size)
+	r := p.l.batches(v, i, file.f)
+	defer r.close()
+	r.rewrites = p.rewrites
 	unthrottled := 0
-	for s.Next() {
-		unthrottled += len(s.Batch())
+	err = r.each(math.MaxInt64, func(h *record.Header, b []byte) error {
+		unthrottled += len(b)
 		if unthrottled >= chunkSize {
 			if err := p.throttle(unthrottled); err != nil {
 				return err
 			}
 			unthrottled = 0
 		}
-		if err := f(&s.Header, s.Batch()); err != nil {
-			return err
-		}
+		return f(h, b)
+	})
+	if err != nil {
+		return p.wrapIfChanged(v.segs[i:i+1], err)
 	}
-	if err := p.throttle(unthrottled); err != nil {
-		return err
-	}
-	if err := s.Err(); err != nil {
-		if !p.l.hasSegment(v.segs[i]) {
-			return errLogChanged
-		}
-		if isCorrupt(err) {
-			p.l.markDamaged(err)
-		}
-		return fmt.Errorf("segment %s at byte %d: %w", v.segs[i].file, s.Pos, err)
-	}
-	return nil
+	return p.throttle(unthrottled)
 }
 
 // rewrite replaces a group of segments with one that holds their retained records.
@@ -253,6 +244,7 @@ func (p *pass) rewrite(v *view, group []*segment) (err error) {
 		return p.wrapIfChanged(group, err)
 	}
 	defer func() { err = errors.Join(err, p.out.discard()) }()
+	p.out.rewrites = p.rewrites
 	p.tombstonesRemovedBelow = p.l.state.Load().tombstonesRemovedBelow
 	for _, s := range group {
 		i := indexOf(v, s)

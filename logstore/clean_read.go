@@ -26,7 +26,7 @@ func (l *Log) readFiltered(fetchOffset int64, maxBytes int32, bound int64, minOn
 	for offset := fetchOffset; ; {
 		info, err := l.Read(offset, maxBytes, bound, minOneBatch)
 		// After a gap the batches are examined too, or RecordsInRead would count its offsets.
-		if err != nil || len(info.Spans) == 0 || !hideMarkers && offset == fetchOffset && !l.mayHaveFillers(offset) {
+		if err != nil || len(info.Spans) == 0 || !hideMarkers && offset == fetchOffset && !info.hasEmpty && !l.mayHaveFillers(offset) {
 			return info, err
 		}
 		visible, last, lastVisible, err := filterSpan(info.Spans[0], hideMarkers)
@@ -193,7 +193,7 @@ func cutPartialBatch(info *ReadInfo) error {
 
 // startAt replaces a filler batch that begins before offset with the rest of it.
 func (l *Log) startAt(offset int64, info ReadInfo) ReadInfo {
-	if len(info.Spans) == 0 || offset >= l.state.Load().completeAt {
+	if len(info.Spans) == 0 || !info.hasEmpty {
 		return info
 	}
 	s := info.Spans[0]

@@ -5,7 +5,10 @@ import (
 	"context"
 	"fmt"
 	"path"
+	"slices"
 	"testing"
+
+	"github.com/stretchr/testify/require"
 
 	"cordwood/logstore/record"
 	"cordwood/logstore/vfs"
@@ -97,6 +100,16 @@ func (b *builtLog) inspect(t testing.TB, mem *vfs.Mem) (*testDir, Inspection, *F
 	return d, in, in.Logs[0]
 }
 
+// requireRange requires that a log opens with its end, and with exactly one damaged range.
+func (b *builtLog) requireRange(t testing.TB, f *Found, class RestartClass, from, end int64) {
+	t.Helper()
+	plan := f.PlanRecovery(class, false)
+	require.Equal(t, RecoveryPlan{End: b.ends[len(b.ends)-1]}, plan)
+	l, err := f.Open(b.cfg, plan)
+	require.NoError(t, err)
+	require.Equal(t, [][2]int64{{from, end}}, rangeOffsets(l))
+}
+
 func cutFile(t testing.TB, mem *vfs.Mem, name string, by int64) {
 	t.Helper()
 	f, err := mem.OpenReadWrite(name)
@@ -120,10 +133,15 @@ func TestSegmentsCutAnywhereInTheLast200Bytes(t *testing.T) {
 	for _, clean := range []bool{true, false} {
 		b := buildLog(t, clean)
 		last := len(b.bases) - 1
-		for _, segment := range []int{last, last - 1} {
-			for by := int64(1); by <= 200; by++ {
-				checkCut(t, &b, clean, segment, by)
-			}
+		for by := int64(1); by <= 200; by++ {
+			checkCut(t, &b, clean, last, by)
+
+			mem := b.mem.Crash(vfs.CrashKeep, 0)
+			cutFile(t, mem, b.file(last-1, logSuffix), by)
+			_, in, found := b.inspect(t, mem)
+			require.Equal(t, clean, in.Clean)
+			from, _ := b.prefix(int64(len(b.content)) - b.sizes[last] - by)
+			b.requireRange(t, found, ProcessCrash, from, b.bases[last])
 		}
 	}
 }
@@ -361,10 +379,14 @@ func TestChangedBytesInsideAreDamage(t *testing.T) {
 		}
 		_, _, found := b.inspect(t, mem)
 		j := found.PlanRecovery(ProcessCrash, false)
-		end := b.ends[len(b.ends)-1]
-		if !j.Damaged || j.End >= end {
-			t.Fatalf("byte %d changed: %+v, kind %v", at, j, found.kind)
+		from, _ := b.prefix(int64(len(b.content)) - b.sizes[last] + at)
+		end := b.ends[slices.Index(b.ends, from)+1]
+		if inLastBatch := end == b.ends[len(b.ends)-1]; inLastBatch {
+			require.True(t, j.Damaged, "byte %d", at)
+			require.Equal(t, from, j.End, "byte %d", at)
+			continue
 		}
+		b.requireRange(t, found, ProcessCrash, from, end)
 	}
 }
 
@@ -392,104 +414,26 @@ func TestMissingSegmentsAreDamage(t *testing.T) {
 			t.Fatal(err)
 		}
 		_, _, f := b.inspect(t, mem)
-		if j := f.PlanRecovery(ProcessCrash, false); !j.Damaged {
+		if i < len(b.bases)-1 {
+			b.requireRange(t, f, ProcessCrash, b.bases[i], b.bases[i+1])
+		} else if j := f.PlanRecovery(ProcessCrash, false); !j.Damaged {
 			t.Fatalf("segment %d is gone: %+v", i, j)
 		}
 	}
 }
 
-// TestFound_AgainFindsLaterDamage: an open log of what is good now, where Open fails on newer damage.
-func TestFound_AgainFindsLaterDamage(t *testing.T) {
+func TestDamageBetweenInspectionAndOpeningBecomesARange(t *testing.T) {
 	b := buildLog(t, false)
 	last := len(b.bases) - 1
-	name := b.file(last, logSuffix)
-	rot := func(mem *vfs.Mem, at int64) {
-		t.Helper()
-		f, err := mem.OpenReadWrite(name)
-		if err != nil {
-			t.Fatal(err)
+	for _, again := range []bool{false, true} {
+		mem := b.mem.Crash(vfs.CrashKeep, 0)
+		_, _, f := b.inspect(t, mem)
+		editFile(t, mem, b.file(last, logSuffix), func(b []byte) []byte { clear(b[:record.HeaderSize]); return b })
+		if again {
+			var err error
+			f, err = f.Again()
+			require.NoError(t, err)
 		}
-		defer f.Close()
-		if _, err := f.WriteAt(make([]byte, record.HeaderSize), at); err != nil {
-			t.Fatal(err)
-		}
+		b.requireRange(t, f, ProcessCrash, b.bases[last], b.ends[slices.Index(b.ends, b.bases[last])+1])
 	}
-	before := b.sizes[0]
-	for _, size := range b.sizes[1:last] {
-		before += size
-	}
-	var starts []int64 // of the last segment's batches, within it
-	at := int64(0)
-	for _, end := range b.bytes {
-		if at >= before {
-			starts = append(starts, at-before)
-		}
-		at = end
-	}
-	if len(starts) < 3 {
-		t.Fatalf("%d batches in the last segment", len(starts))
-	}
-	mem := b.mem.Crash(vfs.CrashKeep, 0)
-	rot(mem, starts[2])
-	files := &countedFiles{FS: mem}
-	d := &testDir{t: t, mem: mem, fs: files, now: newTestDir(t).now}
-	d.open()
-	in, err := d.Inspect(context.Background(), 1, nil)
-	if err != nil {
-		t.Fatal(err)
-	}
-	f := in.Logs[0]
-	defer d.Close()
-	j := f.PlanRecovery(ProcessCrash, false)
-	if end, _ := b.prefix(before + starts[2]); !j.Damaged || j.End != end {
-		t.Fatalf("judged %+v, want the end %d", j, end)
-	}
-	rot(mem, starts[1])
-	if _, err := f.Open(b.cfg, j); !isCorrupt(err) {
-		t.Fatalf("opened: %v", err)
-	}
-	if files.open != 0 {
-		t.Fatalf("%d files stay open of what was not", files.open)
-	}
-	again, err := f.Again()
-	if err != nil {
-		t.Fatal(err)
-	}
-	j = again.PlanRecovery(ProcessCrash, false)
-	l, err := again.Open(b.cfg, j)
-	if err != nil {
-		t.Fatal(err)
-	}
-	end, content := b.prefix(before + starts[1])
-	if l.EndOffset() != end || l.ID() != f.ID {
-		t.Fatalf("%v ends at %d, want %d", l.ID(), l.EndOffset(), end)
-	}
-	if got := readAll(t, l, 0, l.EndOffset(), 1<<20); !bytes.Equal(got, content) {
-		t.Fatal("other bytes")
-	}
-}
-
-// countedFiles counts the files that are open for writing; for one goroutine.
-type countedFiles struct {
-	vfs.FS
-	open int
-}
-
-func (c *countedFiles) OpenReadWrite(name string) (vfs.File, error) {
-	f, err := c.FS.OpenReadWrite(name)
-	if err != nil {
-		return nil, err
-	}
-	c.open++
-	return countedFile{f, c}, nil
-}
-
-type countedFile struct {
-	vfs.File
-	c *countedFiles
-}
-
-func (f countedFile) Close() error {
-	f.c.open--
-	return f.File.Close()
 }

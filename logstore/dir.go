@@ -94,7 +94,7 @@ type DirOptions struct {
 	OnSync func(time.Duration)
 	// OnWrite receives the duration of every write of records. It must not block. It may be nil.
 	OnWrite func(time.Duration)
-	// OnDamage is called by any operation that detects corrupt records. It must not block.
+	// OnDamage is called when a log opens as Damaged. It must not block.
 	OnDamage func(*Log, string)
 }
 
@@ -115,6 +115,9 @@ type Dir struct {
 	activeFiles  *openFileCache
 	lock         io.Closer
 	fileVersions atomic.Uint64 // source of fileKey.version
+
+	damageFound chan struct{}
+	rangesFound atomic.Int64
 
 	writebacks    chan writebackRange
 	appendedBytes atomic.Int64 // to all logs
@@ -192,7 +195,8 @@ func OpenDir(fsys vfs.FS, dir string, opt DirOptions) (*Dir, error) {
 	if opt.RetentionInterval == 0 {
 		opt.RetentionInterval = 5 * time.Minute
 	}
-	d := &Dir{fs: fsys, path: dir, opt: opt, logger: opt.Logger, now: opt.Now, handles: newHandleCache(fsys, opt.OpenFiles),
+	d := &Dir{damageFound: make(chan struct{}, 1),
+		fs: fsys, path: dir, opt: opt, logger: opt.Logger, now: opt.Now, handles: newHandleCache(fsys, opt.OpenFiles),
 		written: map[string]string{}, logs: map[record.PartitionID]*Log{}, lost: map[string]bool{}}
 	d.activeFiles = &openFileCache{fs: fsys, max: cmp.Or(opt.ActiveFiles, math.MaxInt/2), onError: d.handleError}
 	d.writebacks = make(chan writebackRange, writebackQueue)

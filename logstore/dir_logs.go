@@ -139,6 +139,9 @@ func (d *Dir) register(l *Log) error {
 	d.logAdded = true
 	l.registered.Store(true)
 	l.updateSets()
+	if l.damage.current.Load() != nil {
+		d.signalDamage()
+	}
 	d.schedule.add(l, time.Time{})
 	l.markChanged()
 	return nil

@@ -25,6 +25,11 @@
 // sparse index (offset_index.go) and a few headers. It returns a range of the file (record.Span), which the connection
 // sends without a copy. The file stays open until the Span is released (handles.go).
 //
+// # Damage
+//
+// A batchReader verifies batches, and records those that fail as a DamagedRange (damage.go). Reads end before one; recovery, truncation
+// and indexing step over it. Log.Scrub (scrub.go) reads what nobody else does. Log.Supply and Log.Repair are the two ends of a repair.
+//
 // # Locks
 //
 // Log.maintenanceMu, then Log.mu, then Dir.mu, then schedule.mu or logSets.mu. Dir.filesMu comes before all of them.

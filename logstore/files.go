@@ -32,6 +32,9 @@ const (
 	epochFile       = "leader-epoch-checkpoint"
 	stateFile       = "cordwood-state"
 	truncationFile  = "cordwood-cut" // exists during a truncation: see beginTruncation
+	damageFile      = "cordwood-damage"
+	scrubFile       = "cordwood-scrub"
+	repairedSuffix  = ".repaired" + tmpSuffix // a segment that a repair writes
 	logSuffix       = ".log"
 	indexSuffix     = ".index"
 	timeSuffix      = ".timeindex"
@@ -114,7 +117,21 @@ func readFile(fsys vfs.FS, name string, limit int64) ([]byte, error) {
 	if err != nil {
 		return nil, err
 	}
+	return readAndClose(f, limit)
+}
+
+// readUncached is readFile from the device.
+func readUncached(fsys vfs.FS, name string) ([]byte, error) {
+	f, err := vfs.OpenUncached(fsys, name)
+	if err != nil {
+		return nil, err
+	}
+	return readAndClose(f, smallFileMax)
+}
+
+func readAndClose(f vfs.File, limit int64) ([]byte, error) {
 	defer f.Close()
+	name := f.Name()
 	size, err := f.Size()
 	if err != nil {
 		return nil, err

@@ -11,6 +11,8 @@ import (
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/require"
+
 	"cordwood/logstore/record"
 	"cordwood/logstore/vfs"
 )
@@ -101,45 +103,21 @@ func TestGoldenDirectoryOfTheFirstFormatOpens(t *testing.T) {
 	}
 }
 
-func TestLog_ReadOfBrokenBytesMarksLogDamaged(t *testing.T) {
+func TestLog_ReadEndsBeforeDamageAndFailsInIt(t *testing.T) {
 	d := newTestDir(t)
-	var told string
-	d.opt.OnDamage = func(_ *Log, reason string) { told = reason }
-	cfg := testConfig()
-	l := d.create(0, cfg)
+	l := d.create(0, testConfig())
 	appendN(t, l, 1, 20)
-	f, err := d.mem.OpenReadWrite("data/t-0/" + segmentName(0) + logSuffix)
-	if err != nil {
-		t.Fatal(err)
-	}
-	if _, err := f.WriteAt(make([]byte, 40), 0); err != nil {
-		t.Fatal(err)
-	}
-	if err := f.Close(); err != nil {
-		t.Fatal(err)
-	}
-	if _, err := l.Read(1, 10, 40, true); !isDamaged(err) {
-		t.Fatalf("read: %v", err)
-	}
-	if _, damaged := l.Damaged(); !damaged || told == "" {
-		t.Fatalf("damaged %v, told %q", damaged, told)
-	}
-	b, h := batchOf(1, 10, 0)
-	if _, err := l.Append(b, &h, 1, false); !isDamaged(err) {
-		t.Fatalf("append: %v", err)
-	}
-	// The leader's batches are taken, and the log is whole again when its owner marks it so.
-	if err := l.Truncate(0); err != nil {
-		t.Fatal(err)
-	}
-	record.SetOffset(b, 0, 1)
-	if _, err := l.AppendReplica(b, 1); err != nil {
-		t.Fatal(err)
-	}
-	l.Repaired()
-	if _, err := l.Append(b, &h, 1, false); err != nil {
-		t.Fatal(err)
-	}
+	d.flipBatch(l, 4)
+	d.now = d.now.Add(freshFor)
+	info, err := l.Read(0, 1<<20, 40, true)
+	require.NoError(t, err)
+	info.Spans[0].Release()
+	require.EqualValues(t, 4, info.End)
+	require.Equal(t, [][2]int64{{4, 6}}, rangeOffsets(l))
+	_, err = l.Read(5, 1<<20, 40, true)
+	require.True(t, isDamaged(err), "%v", err)
+	require.NotErrorIs(t, err, record.ErrCorruptBatch, "clients would not retry that")
+	appendN(t, l, 1, 1)
 }
 
 func TestDir_FinishesInterruptedCreation(t *testing.T) {

@@ -67,6 +67,9 @@ func stampImport(batches []byte, offset int64, epoch int32) error {
 //
 // Errors: those of AppendMarker.
 func (l *Log) AbortImported(epoch int32) error {
+	if err := l.CheckProducerState(); err != nil {
+		return err
+	}
 	for _, t := range l.OpenTxns() {
 		if t.CoordinatorEpoch != promotionMarker {
 			continue

@@ -10,6 +10,7 @@ import (
 	"slices"
 	"sort"
 	"strings"
+	"syscall"
 
 	"cordwood/logstore/record"
 )
@@ -47,6 +48,13 @@ type Found struct {
 	detail      string // description of the corruption
 	// epochsLost means that the epoch file is unreadable: the epochs come from all batches of the log.
 	epochsLost bool
+
+	// See inspect_damage.go.
+	shutdownEnd int64   // log end offset of the clean shutdown record; NoOffset if the files do not have its size
+	suspects    []int64 // base offsets of the segments with damaged ranges
+	staleFrom   int64   // see logDamage
+	unsyncedGap *Found  // the inspection up to the first damaged range above the recovery point
+	cutsIntact  bool    // recovery cuts the log there
 }
 
 // foundSegment is one segment's file.
@@ -69,7 +77,7 @@ func (f *Found) Size() int64 { return f.size }
 
 // inspect reads one partition directory. shutdown is its entry in the clean shutdown record, or nil.
 func (d *Dir) inspect(name string, tp topicPartition, shutdown *sessionLog) (*Found, error) {
-	f := &Found{Topic: tp.topic, dir: d, path: path.Join(d.path, name), tp: tp}
+	f := &Found{Topic: tp.topic, dir: d, path: path.Join(d.path, name), tp: tp, shutdownEnd: record.NoOffset, staleFrom: notStale}
 	if err := f.listSegments(); err != nil {
 		return nil, err
 	}
@@ -81,19 +89,23 @@ func (d *Dir) inspect(name string, tp topicPartition, shutdown *sessionLog) (*Fo
 	if err := f.readMetadata(); err != nil {
 		return nil, err
 	}
-	// A segment below the start may linger until the next retention.
-	if shutdown == nil || shutdown.TopicID != topic || f.size != shutdown.Size || len(f.segs) == 0 {
+	if shutdown == nil || shutdown.TopicID != topic || len(f.segs) == 0 {
 		return f, f.scan(shutdown != nil)
+	}
+	sameSize := f.size == shutdown.Size // a segment below the start may linger until the next retention
+	if sameSize {
+		f.shutdownEnd = shutdown.End
 	}
 	if shutdown.Epochs != "" && shutdown.Epochs != checksum(encodeEpochs(f.epochs)) && !f.epochsLost {
 		f.markEpochsLost()
 	}
-	if f.checkTail(len(f.segs)-1) != corruptNone || f.end != shutdown.End {
-		return f, f.scan(true)
-	}
-	if f.epochsLost {
-		if err := f.scan(true); err != nil || f.kind != corruptNone || f.end != shutdown.End {
+	if !sameSize || f.epochsLost || f.checkTail(len(f.segs)-1) != corruptNone || f.end != shutdown.End {
+		if err := f.scan(true); err != nil {
 			return f, err
+		}
+		sizeExplained := sameSize || len(f.suspects) > 0
+		if f.kind != corruptNone || f.end != shutdown.End || !sizeExplained {
+			return f, nil
 		}
 	}
 	f.clean = true
@@ -109,7 +121,7 @@ func (f *Found) markEpochsLost() {
 
 // Again rescans the entire directory after Open has failed, because there may be corruption that the first inspection did not see.
 func (f *Found) Again() (*Found, error) {
-	a := &Found{Topic: f.Topic, ID: f.ID, dir: f.dir, path: f.path, tp: f.tp, topicIDLost: f.topicIDLost}
+	a := &Found{Topic: f.Topic, ID: f.ID, dir: f.dir, path: f.path, tp: f.tp, topicIDLost: f.topicIDLost, shutdownEnd: record.NoOffset}
 	if err := a.listSegments(); err != nil {
 		return nil, err
 	}
@@ -220,7 +232,7 @@ func (f *Found) readState() error {
 	case errors.Is(err, fs.ErrNotExist) && !f.hosted:
 		f.state.start = f.dir.kafka.starts[f.tp]
 		return nil
-	case errors.Is(err, fs.ErrNotExist) && checkpointed == 0 && (len(f.segs) == 0 || f.segs[0].base == 0):
+	case errors.Is(err, fs.ErrNotExist) && checkpointed == 0 && (len(f.segs) == 0 || f.segs[0].base == 0 || f.epochsBeginAtZero()):
 		return nil // it was never written
 	case !errors.Is(err, fs.ErrNotExist) && !errors.Is(err, errProperties) && !errors.Is(err, errRolledBack):
 		return fmt.Errorf("read %s: %w", name, err)
@@ -308,33 +320,32 @@ func (f *Found) scan(all bool) error {
 			from++
 		}
 	}
+	f.suspects, f.staleFrom, f.unsyncedGap = nil, notStale, nil
+	if f.epochsLost {
+		f.epochs = nil
+	}
 	f.end = f.state.start
 	if len(f.segs) > 0 {
-		f.end = f.segs[0].base
+		f.end = min(f.end, f.segs[0].base)
 	}
 	for i, s := range f.segs {
 		f.stopSegment, f.stopPos = i, 0
 		if f.gap(i) {
 			f.kind, f.detail = corruptGap, fmt.Sprintf("segment %d follows end %d", s.base, f.end)
-			return nil
+			if !f.stepOverGap(i) {
+				return nil
+			}
 		}
 		var err error
 		f.stopPos = s.size
-		if i >= from || f.checkTail(i) != corruptNone { // a segment with a corrupt tail is scanned from its start
-			err = f.scanOne(i, i == from)
+		if i >= from || f.checkTail(i) != corruptNone || f.gap(i+1) { // a segment with a corrupt tail is scanned from its start
+			err = f.scanOne(i)
 		} else if f.hosted && !f.epochsMatch(s) {
 			f.markEpochsLost()
 			return f.scan(true)
 		}
-		if err != nil {
+		if err != nil || f.kind != corruptNone {
 			return err
-		}
-		if f.kind != corruptNone {
-			f.detail = fmt.Sprintf("%s in segment %d at byte %d, offset %d", f.kind, s.base, f.stopPos, f.end)
-			if f.kind == corruptUnreadable {
-				return fmt.Errorf("%s: %s", f.path, f.detail)
-			}
-			return nil
 		}
 	}
 	// No batch confirms an epoch in which nothing was written, and a damaged one could win an election.
@@ -400,28 +411,40 @@ func (f *Found) gap(i int) bool {
 	return base < f.end || base > f.end && f.end >= f.gapsBelow
 }
 
-// scanOne checks every batch of segment i. first is true for the first one scanned: its epochs continue those of the
-// file.
-func (f *Found) scanOne(i int, first bool) error {
+// scanOne checks every batch of segment i. It stops at damage that it cannot step over, and sets kind.
+func (f *Found) scanOne(i int) error {
 	s := f.segs[i]
 	file, err := f.dir.fs.Open(segmentPath(f.path, s.base, logSuffix))
 	if err != nil {
 		return fmt.Errorf("open segment: %w", err)
 	}
 	defer file.Close()
-	if first && f.epochsLost {
-		f.epochs = nil
+	for at, ok := (boundary{offset: s.base}), true; ok; {
+		before := f.epochs.at(at.offset - 1)
+		if at.offset == f.state.start {
+			before = f.state.startEpoch
+		}
+		r := scanSegment(file, at.pos, s.size, at.offset, f.gapsBelow, before)
+		if r.kind == corruptUnreadable && !isUnreadable(r.err) {
+			return fmt.Errorf("scan segment %s: %w", segmentPath(f.path, s.base, logSuffix), r.err)
+		}
+		tooHigh, err := f.lastEpochTooHigh(i, file, &r)
+		if err != nil {
+			return err
+		}
+		if tooHigh {
+			r.rejectLast()
+		}
+		f.stopPos, f.end, f.kind = r.pos, r.end, r.kind
+		f.epochs = f.epochs.replaced(r.epochs, r.end)
+		if f.kind == corruptNone {
+			return nil
+		}
+		f.detail = fmt.Sprintf("%s in segment %d at byte %d, offset %d", f.kind, s.base, f.stopPos, f.end)
+		at, ok = f.stepOver(i, file, r.last)
 	}
-	before := f.epochs.at(s.base - 1)
-	if s.base == f.state.start {
-		before = f.state.startEpoch
+	if f.kind == corruptUnreadable && f.stopPos == 0 { // more likely the whole disk than a sector, and a cut would lose the bytes
+		return fmt.Errorf("%s: %s: %w", f.path, f.detail, syscall.EIO)
 	}
-	r := scanSegment(file, 0, s.size, s.base, f.gapsBelow, before)
-	f.stopPos, f.kind = r.pos, r.kind
-	f.end = r.end
-	if r.kind == corruptUnreadable {
-		return fmt.Errorf("scan segment %s: %w", segmentPath(f.path, s.base, logSuffix), r.err)
-	}
-	f.epochs = f.epochs.replaced(r.epochs, r.end)
 	return nil
 }

@@ -73,6 +73,7 @@ type ReadInfo struct {
 	// filterSpan reads every batch header, so it counts the records for RecordsInRead.
 	filtered bool
 	records  int64
+	hasEmpty bool // some batch has no records
 }
 
 // ProducerInfo describes one producer that the log knows.
@@ -118,7 +119,10 @@ type Log struct {
 	changed         atomic.Bool // queued for the next checkpoint: see markChanged
 
 	countedProducers atomic.Int64 // this log's part of Dir.ProducerStates
-	txnIndexReported atomic.Bool  // damage to a transaction index was logged
+
+	damage   damageTracker
+	fresh    atomic.Pointer[[2]appendMark] // see markAppend
+	scrubbed atomic.Pointer[ScrubState]
 
 	remoteEnd       atomic.Int64 // see SetRemoteEnd
 	remoteEndRaised atomic.Bool  // the next tick applies local retention
@@ -256,7 +260,11 @@ func (l *Log) AppliedLoss() int32 { return l.state.Load().lossEpoch }
 // no lock, because callers hold locks of their own and must not wait for the disk.
 func (l *Log) LastStableOffset() int64 {
 	hw := l.hw.Load() // load first, so that the view includes every transaction that starts below hw
+	stale := l.CheckProducerState() != nil
 	v := l.view.Load()
+	if stale {
+		return min(v.start, hw)
+	}
 	return max(v.stable(hw), min(v.start, hw)) // retention can pass an open transaction
 }
 
@@ -267,7 +275,8 @@ func (l *Log) Producers() []ProducerInfo {
 	return l.producers.list()
 }
 
-// Damaged reports whether corruption was detected, and why. A damaged log accepts batches from its leader, but not from clients.
+// Damaged reports whether recovery has found that the end of the log may be lost, and why. Such a log accepts batches from its leader,
+// but not from clients. For damage within a log, see DamagedRanges.
 func (l *Log) Damaged() (reason string, damaged bool) {
 	if p := l.damaged.Load(); p != nil {
 		return *p, true

@@ -14,6 +14,7 @@ type logSets struct {
 	mu        sync.Mutex
 	compacted logSet // LogConfig.Compact is set
 	openTxns  logSet // HasOpenTxns is true
+	damaged   logSet // see LogsToRepair
 	aside     logSet // segment files were set aside
 }
 
@@ -38,6 +39,7 @@ func (l *Log) updateSets() {
 	open := l.registered.Load() && !l.closed.Load()
 	sets.compacted.update(l, open && l.config.Load().Compact)
 	sets.openTxns.update(l, open && l.HasOpenTxns())
+	sets.damaged.update(l, open && l.damage.current.Load() != nil)
 	sets.aside.update(l, open && len(l.asideDirs()) > 0)
 }
 
@@ -61,4 +63,11 @@ func (d *Dir) LogsWithSetAside() []*Log {
 	d.sets.mu.Lock()
 	defer d.sets.mu.Unlock()
 	return slices.Collect(maps.Keys(d.sets.aside))
+}
+
+// LogsToRepair returns the open logs that have damaged ranges or need RebuildState or StoreDamage, in no particular order.
+func (d *Dir) LogsToRepair() []*Log {
+	d.sets.mu.Lock()
+	defer d.sets.mu.Unlock()
+	return slices.Collect(maps.Keys(d.sets.damaged))
 }

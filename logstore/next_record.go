@@ -76,19 +76,17 @@ func (l *Log) nextRecord(v *view, offset, bound int64, aborted *abortedFilter) (
 	return timeInfo{}, nil
 }
 
-// nextInSegment reads only headers, except for a batch that contains offset: compaction may have removed its later records.
+// nextInSegment decodes only a batch that contains offset: compaction may have removed its later records.
 func (l *Log) nextInSegment(v *view, i int, offset, bound int64, aborted *abortedFilter) (timeInfo, error) {
 	h, err := l.open(v, i)
 	if err != nil {
 		return timeInfo{}, err
 	}
 	defer h.release()
-	pos, err := l.locate(v, i, h.f, offset)
+	w, err := l.batchesFrom(v, i, h.f, offset)
 	if err != nil {
 		return timeInfo{}, err
 	}
-	size, _ := v.extent(i)
-	w := newWalker(h.f, pos, size)
 	defer w.close()
 	for {
 		b, at, err := w.next()

@@ -155,12 +155,16 @@ func (c *Chunk) timedOffset(info timeInfo, err error) (TimedOffset, bool, error)
 
 // OffsetForTime finds the first record in [start, bound) whose timestamp is at least ts.
 func (c *Chunk) OffsetForTime(ts, start, bound int64) (at TimedOffset, found bool, err error) {
-	return c.timedOffset(firstAtTime(bytes.NewReader(c.Batches), c.locate(start), c.BatchBytes, ts, start, bound))
+	w := newWalker(bytes.NewReader(c.Batches), c.locate(start), c.BatchBytes)
+	defer w.close()
+	return c.timedOffset(firstAtTime(w.r, w, ts, start, bound))
 }
 
 // MaxTime finds the first record in [start, bound) with the greatest timestamp.
 func (c *Chunk) MaxTime(start, bound int64) (at TimedOffset, found bool, err error) {
-	return c.timedOffset(firstAtMaxTime(bytes.NewReader(c.Batches), c.locate(start), c.BatchBytes, record.NoTimestamp-1, start, bound))
+	w := newWalker(bytes.NewReader(c.Batches), c.locate(start), c.BatchBytes)
+	defer w.close()
+	return c.timedOffset(firstAtMaxTime(w.r, w, record.NoTimestamp-1, start, bound))
 }
 
 // NextRecord is Log.NextRecord within the chunk; with committed, it skips aborted batches too. If it finds none, next is End.

@@ -5,6 +5,7 @@ import (
 	"fmt"
 	"hash/crc32"
 	"io"
+	"math"
 	"sort"
 
 	"cordwood/logstore/record"
@@ -41,7 +42,7 @@ type objectPiece struct {
 }
 
 // NewObject builds an object from spec.Base to the end of a segment that is ready. It reads all batches and verifies their checksums;
-// corruption marks the log as damaged.
+// a damaged range fails it until its repair.
 //
 // Errors: ErrNothingToUpload, record.ErrOffsetOutOfRange, ErrDamaged, ErrDirOffline, ErrClosed.
 func (l *Log) NewObject(spec ObjectSpec) (o *ObjectSource, err error) {
@@ -108,65 +109,28 @@ func (b *objectBuilder) addSegment(l *Log, v *view, i int) error {
 		return err
 	}
 	defer h.release()
-	pos, err := l.locate(v, i, h.f, b.end)
+	r, err := l.batchesFrom(v, i, h.f, b.end)
 	if err != nil {
 		return err
 	}
-	buf := getBuf(chunkSize)
-	defer putBuf(buf)
-	w := window{r: h.f, buf: (*buf)[:chunkSize], size: v.segs[i].size}
-	for pos < w.size {
-		size, err := b.addBatch(&w, i, pos)
-		if err != nil {
-			return fmt.Errorf("at byte %d: %w", pos, err)
-		}
-		pos += size
-	}
-	if end := v.segs[i].end; b.end != end && end > b.footer.Base {
-		return fmt.Errorf("%w: the batches end at offset %d instead of %d", errCorrupt, b.end, end)
-	}
-	return nil
+	defer r.close()
+	return r.each(math.MaxInt64, func(h *record.Header, batch []byte) error { return b.addBatch(h, batch, i, r.at.pos-h.Size()) })
 }
 
-// addBatch verifies the batch at pos and adds it. It computes the chunk's checksum from the same bytes that it verifies.
-func (b *objectBuilder) addBatch(w *window, segment int, pos int64) (size int64, err error) {
-	if w.size-pos < record.HeaderSize {
-		return 0, record.ErrShortBatch
+// addBatch adds the batch at pos of a segment. It computes the chunk's checksum from the verified bytes.
+func (b *objectBuilder) addBatch(h *record.Header, batch []byte, segment int, pos int64) error {
+	if err := b.addOffsets(h); err != nil {
+		return err
 	}
-	head, err := w.at(pos, record.HeaderSize)
-	if err != nil {
-		return 0, err
-	}
-	h, err := record.ParseHeader(head)
-	if err != nil {
-		return 0, err
-	}
-	if h.Size() > w.size-pos {
-		return 0, record.ErrShortBatch
-	}
-	if err := b.addOffsets(&h); err != nil {
-		return 0, err
-	}
-	c := b.chunkFor(&h)
-	c.crc = crc32.Update(c.crc, record.Castagnoli, head[:crcStart])
-	var sum uint32
-	err = w.each(pos+crcStart, pos+h.Size(), func(part []byte) {
-		sum = crc32.Update(sum, record.Castagnoli, part)
-		c.crc = crc32.Update(c.crc, record.Castagnoli, part)
-	})
-	if err != nil {
-		return 0, err
-	}
-	if sum != h.CRC {
-		return 0, errCorrupt
-	}
+	c := b.chunkFor(h)
+	c.crc = crc32.Update(c.crc, record.Castagnoli, batch)
 	c.End = h.EndOffset()
 	c.BatchBytes += h.Size()
 	if h.Count > 0 {
 		c.MaxTimestamp = max(c.MaxTimestamp, h.MaxTimestamp)
 	}
 	b.addPiece(objectPiece{size: h.Size(), segment: segment, filePosition: pos})
-	return h.Size(), nil
+	return nil
 }
 
 // addOffsets checks the fields that a batch's checksum does not cover, and records its leader epoch.

@@ -3,18 +3,18 @@ package logstore
 import (
 	"errors"
 	"fmt"
-	"io"
 	"io/fs"
 	"slices"
 
-	"cordwood/logstore/vfs"
+	"cordwood/logstore/record"
 )
 
 // loadProducers computes the producer state as of end: from the newest valid snapshot that lies low enough, and the batches after
-// it. From segment rebuild on, it also rebuilds the transaction indexes.
-func (l *Log) loadProducers(segs []*segment, size, end int64, rebuild int) error {
+// it. From segment rebuild on, it also rebuilds the transaction indexes. complete is false if it had to step over a damaged range; then
+// CheckProducerState fails.
+func (l *Log) loadProducers(segs []*segment, size, end int64, rebuild int) (complete bool, err error) {
 	if err := l.loadAborted(segs, end, &rebuild); err != nil {
-		return err
+		return false, err
 	}
 	below := end
 	if rebuild < len(segs) {
@@ -22,22 +22,28 @@ func (l *Log) loadProducers(segs []*segment, size, end int64, rebuild int) error
 	}
 	state, from, err := l.newestSnapshot(segs[0].base, below)
 	if err != nil {
-		return err
+		return false, err
 	}
 	// A snapshot omits completed transactions, whose markers may be uncommitted. A truncation still has them in memory.
 	state.done = slices.Clone(l.producers.done[:countCommitted(l.producers.done, from)])
 	l.producers = *state
 	l.txnUnknownBelow.Store(from)
-	rebuilt, err := l.replaySegments(&l.producers, segs, size, from, end)
+	rebuilt, skipped, err := l.replaySegments(&l.producers, segs, size, from, end)
 	if err != nil {
-		return err
+		return false, err
+	}
+	if len(skipped) > 0 {
+		l.markStale(skipped[0].segment)
+		if err := l.storeDamage(); err != nil { // before any file is derived from this state
+			return false, err
+		}
 	}
 	for i := rebuild; i < len(segs); i++ {
 		if err := l.storeAborted(segs[i], rebuilt[i], i == len(segs)-1); err != nil {
-			return err
+			return false, err
 		}
 	}
-	return nil
+	return len(skipped) == 0, nil
 }
 
 // recoverUncommittedMarkers finds the transactions whose markers lie between the high watermark and the loaded snapshot, so that they
@@ -52,13 +58,12 @@ func (l *Log) recoverUncommittedMarkers() error {
 	if err != nil {
 		return err
 	}
-	_, err = l.replaySegments(older, v.segs, v.size, from, v.end)
-	if isCorrupt(err) { // in a segment that recovery did not scan: the node must still start, and a read triggers the repair
-		l.dir.logger.Warn("cannot search a damaged segment for uncommitted transaction markers", "err", err)
-		return nil
-	}
+	_, skipped, err := l.replaySegments(older, v.segs, v.size, from, v.end)
 	if err != nil {
 		return err
+	}
+	if len(skipped) > 0 {
+		l.markStale(skipped[0].segment)
 	}
 	l.producers.done = older.done
 	l.publish(func(v *view) { v.txns = l.transactions() })
@@ -75,11 +80,12 @@ func (s *producers) sawMarker() bool {
 	return false
 }
 
-// replaySegments applies the batches in [from, end) to state, and returns each segment's aborted transactions. size is that of the
-// last segment.
-func (l *Log) replaySegments(state *producers, segs []*segment, size, from, end int64) ([][]AbortedTxn, error) {
-	now := l.dir.wall().UnixMilli()
-	aborted := make([][]AbortedTxn, len(segs))
+// replaySegments applies the intact batches in [from, end) to state. It returns each segment's aborted transactions, and the damaged
+// ranges among those offsets. size is that of the last segment.
+func (l *Log) replaySegments(
+	state *producers, segs []*segment, size, from, end int64,
+) (aborted [][]AbortedTxn, skipped []DamagedRange, err error) {
+	aborted = make([][]AbortedTxn, len(segs))
 	for i, s := range segs {
 		n, next := s.size, s.end
 		if i == len(segs)-1 {
@@ -88,43 +94,47 @@ func (l *Log) replaySegments(state *producers, segs []*segment, size, from, end 
 		if next <= from {
 			continue
 		}
-		file, err := l.dir.fs.Open(s.file)
+		file, err := orMissing(l.dir.fs.Open(s.file))
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
-		aborted[i], err = state.replay(file, n, from, now, l.config.Load().ImportedBelow)
+		r := l.newBatchReader(s, file, n, next)
+		var ranges []DamagedRange
+		aborted[i], ranges, err = l.replayBatches(state, r, from)
+		r.close()
 		_ = file.Close() // read-only
 		if err != nil {
-			return nil, fmt.Errorf("replay segment %s: %w", s.file, err)
+			return nil, nil, fmt.Errorf("replay segment %s: %w", s.file, err)
 		}
+		skipped = append(skipped, ranges...)
 	}
-	return aborted, nil
+	return aborted, slices.DeleteFunc(skipped, func(d DamagedRange) bool { return d.End <= max(from, d.From) }), nil
 }
 
-// replay applies a segment's batches, starting at offset from, to the producer state. Their append times are unknown, so producer
+// replayBatches applies a segment's batches, starting at offset from, to the producer state. Their append times are unknown, so producer
 // expiry counts from now.
-func (s *producers) replay(file vfs.File, size, from, now int64, importedBelow int32) (aborted []AbortedTxn, err error) {
-	w := newWalker(file, 0, size)
-	defer w.close()
-	for {
-		h, pos, err := w.next()
-		if errors.Is(err, io.EOF) {
-			return aborted, nil
-		}
-		if err != nil {
-			return nil, err
-		}
+func (l *Log) replayBatches(state *producers, r *batchReader, from int64) (aborted []AbortedTxn, skipped []DamagedRange, err error) {
+	now, importedBelow := l.dir.wall().UnixMilli(), l.config.Load().ImportedBelow
+	skipped, err = r.skipDamage(func(h *record.Header, pos int64) error {
 		if h.BaseOffset < from || !h.HasProducer() {
-			continue
+			return nil
 		}
-		m, err := w.marker(&h, pos)
-		if err != nil {
-			return nil, err
+		var marker *txnMarker
+		if h.IsControl() {
+			batch, err := r.appendBatch(nil, h, pos)
+			if err != nil {
+				return err
+			}
+			if m, ok := parseTxnMarker(h, batch); ok {
+				marker = &m
+			}
 		}
-		if t, ok := s.applyBatch(&h, m, now, importedBelow); ok {
+		if t, ok := state.applyBatch(h, marker, now, importedBelow); ok {
 			aborted = append(aborted, t)
 		}
-	}
+		return nil
+	})
+	return aborted, skipped, err
 }
 
 // loadAborted reads the transaction indexes below segment rebuild, and lowers rebuild to the first corrupt one.
@@ -142,7 +152,7 @@ func (l *Log) loadAborted(segs []*segment, end int64, rebuild *int) error {
 		if intact && len(b) == 0 {
 			continue
 		}
-		if err != nil {
+		if err != nil && !isDamage(err) {
 			return err
 		}
 		txns, err := decodeTxnIndex(b, s.base, max(to, s.base+1<<31))
@@ -200,7 +210,7 @@ func (l *Log) newestSnapshot(first, last int64) (s *producers, at int64, err err
 		}
 		name := segmentPath(l.path, o, snapshotSuffix)
 		b, err := readFile(l.dir.fs, name, snapshotMaxBytes)
-		if err != nil {
+		if err != nil && !isDamage(err) {
 			return nil, 0, err
 		}
 		if s, err = decodeSnapshot(b, o, l.dir.wall().UnixMilli()); err == nil {

@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io/fs"
 	"slices"
-	"syscall"
 
 	"cordwood/logstore/record"
 )
@@ -25,7 +24,10 @@ const (
 )
 
 // Read returns the range of whole batches that begins with the one that holds offset and stays below bound, at most maxBytes long.
-// It may end inside a batch at that limit, as Kafka's fetch responses do, and it ends with its segment. If minOneBatch is true the
+// It ends with its segment or before a damaged range, and fails with record.ErrDamagedRange if it begins in one. Batches are verified
+// unless they were just appended; only then may it end inside a batch at maxBytes, as Kafka's fetch responses do.
+//
+// If minOneBatch is true the
 // first batch is returned even if it is larger; otherwise a limit below the first batch returns an empty range. An offset at the end
 // of the log is an empty range; outside of [log start, log end] it is record.ErrOffsetOutOfRange.
 func (l *Log) Read(offset int64, maxBytes int32, bound int64, minOneBatch bool) (info ReadInfo, err error) {
@@ -45,8 +47,8 @@ func (l *Log) Read(offset int64, maxBytes int32, bound int64, minOneBatch bool) 
 	return info, nil
 }
 
-// withView calls f with the current view, and retries after a concurrent truncation or retention. Corruption or a read error marks
-// the log damaged and returns record.ErrDamaged.
+// withView calls f with the current view, and retries after a concurrent truncation or retention. Corruption or a read error
+// returns record.ErrDamagedRange.
 func (l *Log) withView(op string, f func(v *view) error) error {
 	for try := 0; ; try++ {
 		if err := l.usable(); err != nil {
@@ -70,17 +72,13 @@ func (l *Log) withView(op string, f func(v *view) error) error {
 	}
 }
 
-// checkDamage marks the log damaged if err is corruption or EIO.
+// checkDamage handles damage that was met outside of a batchReader, as in a batch that was just appended. The retry finds its range.
 func (l *Log) checkDamage(err error) error {
-	if isCorrupt(err) || errors.Is(err, syscall.EIO) {
-		l.markDamaged(err)
-		return fmt.Errorf("%w: %w", record.ErrDamaged, err)
+	if !isDamage(err) {
+		return err
 	}
-	if errors.Is(err, errTxnIndex) && !l.txnIndexReported.Swap(true) {
-		l.dir.logger.Error("a damaged transaction index blocks read_committed consumers", "topic", l.tp.topic,
-			"partition", l.tp.partition, "err", err)
-	}
-	return err
+	l.VerifyAllReads()
+	return fmt.Errorf("%w: %v", record.ErrDamagedRange, err) //nolint:errorlint // ErrCorruptBatch would blame a client's batch
 }
 
 func (l *Log) readView(v *view, offset int64, maxBytes int32, bound int64, minOneBatch bool) (ReadInfo, error) {
@@ -112,42 +110,16 @@ func (l *Log) readSegment(v *view, i int, offset int64, maxBytes int32, bound in
 			h.release()
 		}
 	}()
-	pos, err := l.locate(v, i, h.f, offset)
+	selected, err := l.selectBatches(v, i, h.f, readLimits{offset: offset, bound: bound, maxBytes: int64(maxBytes), minOneBatch: minOneBatch})
 	if err != nil {
 		return ReadInfo{}, fmt.Errorf("segment %s: %w", s.file, err)
 	}
-	size, end := v.extent(i)
-	limit := size
-	if bound < end {
-		// The batch that holds bound, or begins there, is the first that must not be seen.
-		if limit, err = l.locate(v, i, h.f, bound); err != nil {
-			return ReadInfo{}, fmt.Errorf("segment %s: %w", s.file, err)
-		}
-		end = bound
-	}
-	if pos >= size {
+	pos, n := selected.pos, selected.bytes
+	if size, _ := v.extent(i); pos >= size {
 		return ReadInfo{}, nil
 	}
-	n := limit - pos
 	if n <= 0 {
 		return ReadInfo{End: offset}, nil
-	}
-	if n > int64(maxBytes) {
-		end = -1
-		w := newWalker(h.f, pos, size)
-		first, _, err := w.next()
-		w.close()
-		if err != nil {
-			return ReadInfo{}, fmt.Errorf("segment %s at byte %d: %w", s.file, pos, err)
-		}
-		switch {
-		case first.Size() <= int64(maxBytes):
-			n = int64(maxBytes)
-		case minOneBatch:
-			n, end = first.Size(), first.EndOffset()
-		default:
-			return ReadInfo{End: offset}, nil
-		}
 	}
 	span := record.NewSpan(h.f, pos, n, h.release)
 	if done, ok := l.dir.activeFiles.reserveCopy(n); ok {
@@ -159,12 +131,15 @@ func (l *Log) readSegment(v *view, i int, offset int64, maxBytes int32, bound in
 		h.release()
 		span = record.NewSpan(bytes.NewReader(b), 0, n, done)
 	}
-	return ReadInfo{Spans: []record.Span{span}, Bytes: n, End: end}, nil
+	return ReadInfo{Spans: []record.Span{span}, Bytes: n, End: selected.end, hasEmpty: selected.hasEmpty}, nil
 }
 
 // open acquires a segment's file, which stays open until it is released.
 func (l *Log) open(v *view, i int) (*handle, error) {
 	h, err := l.acquireSegment(v, i)
+	if errors.Is(err, fs.ErrNotExist) && l.isCurrent(v, i) {
+		return newHandle(missingFile{}), nil
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -177,6 +152,11 @@ func (l *Log) open(v *view, i int) (*handle, error) {
 		return nil, err
 	}
 	return h, nil
+}
+
+// isCurrent reports whether segment i of a view is still part of the log. Whatever removes or replaces a file changes this first.
+func (l *Log) isCurrent(v *view, i int) bool {
+	return l.usable() == nil && l.rewrites.Load() == v.rewrites && l.hasSegment(v.segs[i])
 }
 
 func (l *Log) acquireSegment(v *view, i int) (*handle, error) {
@@ -218,13 +198,22 @@ func (l *Log) sealedAborted(s *segment) ([]AbortedTxn, error) {
 }
 
 func (l *Log) abortedIn(v *view, from, upper int64) (out []AbortedTxn, err error) {
+	if err := l.checkTransactions(v); err != nil {
+		return nil, err
+	}
 	for i := v.find(from); i < len(v.segs); i++ {
 		txns := v.txns.activeAborted()
 		if s := v.segs[i]; i < len(v.segs)-1 {
 			if s.aborted == 0 {
 				continue
 			}
-			if txns, err = l.sealedAborted(s); err != nil {
+			txns, err = l.sealedAborted(s)
+			if isBrokenFile(err) && l.isCurrent(v, i) {
+				l.dir.logger.Warn("a transaction index failed its check: rebuilding it", "err", err)
+				l.markStale(s.base)
+				return nil, errStaleState
+			}
+			if err != nil {
 				return nil, err
 			}
 		}

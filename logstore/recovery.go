@@ -16,6 +16,10 @@ import (
 // as Damaged, to be repaired from its leader. f cannot be reused. Call it only after the cluster metadata has been replayed, or it
 // destroys evidence of data loss: see the package comment.
 func (f *Found) Open(cfg LogConfig, plan RecoveryPlan) (*Log, error) {
+	if recovered := f.asRecovered(plan); recovered != f {
+		f = recovered
+		f.cutsIntact = true
+	}
 	l := newLog(f.dir, f.path, f.tp, f.ID, cfg)
 	l.state.Store(&f.state)
 	if err := l.openFound(f, plan); err != nil {
@@ -37,6 +41,7 @@ func newLog(d *Dir, dir string, tp topicPartition, id record.PartitionID, cfg Lo
 	l.epochs.Store(&epochs{})
 	l.state.Store(&logState{startEpoch: record.NoEpoch})
 	l.lastProducerSweep = d.now()
+	l.scrubbed.Store(&ScrubState{Created: d.wall().UnixMilli()})
 	l.lastCleanAt.Store(d.wall().UnixMilli())
 	return l
 }
@@ -47,6 +52,11 @@ func (l *Log) openFound(f *Found, plan RecoveryPlan) (err error) {
 			return err
 		}
 	}
+	suspects, err := l.openDamage(f)
+	if err != nil {
+		return err
+	}
+	l.loadScrubState()
 	truncating, err := l.removeLeftovers()
 	if err != nil {
 		return err
@@ -70,7 +80,7 @@ func (l *Log) openFound(f *Found, plan RecoveryPlan) (err error) {
 			return err
 		}
 	}
-	if plan.Damaged {
+	if plan.Damaged || f.cutsIntact {
 		l.beginSetAside()
 		defer l.endSetAside()
 	}
@@ -112,6 +122,16 @@ func (l *Log) openFound(f *Found, plan RecoveryPlan) (err error) {
 	if err := l.openEpochs(es, f.onDisk, end); err != nil {
 		return err
 	}
+	if segs[0].base > start { // an empty file holds the damaged range of the missing ones
+		first := l.foundSegment(start, 0)
+		if err := l.dir.handleError(replaceFile(l.dir.fs, first.file, nil, true)); err != nil {
+			return err
+		}
+		segs = slices.Insert(segs, 0, first)
+	}
+	if err := l.checkSealed(segs, suspects); err != nil {
+		return err
+	}
 	rebuild := l.firstToRebuild(f, segs)
 	if !f.clean { // what the previous process wrote may be in memory only
 		l.dirty.epochs = l.dirty.epochs || len(f.onDisk) > 0
@@ -134,6 +154,9 @@ func (l *Log) openFound(f *Found, plan RecoveryPlan) (err error) {
 	if err := l.clampCompactionState(end); err != nil {
 		return err
 	}
+	if err := l.storeDamage(); err != nil {
+		return err
+	}
 	if f.clean {
 		l.flushed.Store(end)
 		return nil
@@ -146,6 +169,15 @@ func (l *Log) openFound(f *Found, plan RecoveryPlan) (err error) {
 		return err
 	}
 	return nil
+}
+
+// openDamage returns the segments in which the inspection or an earlier process has found damage.
+func (l *Log) openDamage(f *Found) (suspects []int64, err error) {
+	suspects, err = l.loadDamage(f.segs)
+	if f.staleFrom != notStale {
+		l.markStale(f.staleFrom)
+	}
+	return append(suspects, f.suspects...), err
 }
 
 // lowerRecoveredCheckpoint durably lowers the checkpointed offsets to the recovered log, whose high watermark is hw.
@@ -251,7 +283,7 @@ func (l *Log) truncateFound(f *Found, plan RecoveryPlan) (segs []*segment, size 
 		keep = f.stopSegment + 1
 		if f.kind == corruptGap {
 			keep = f.stopSegment
-		} else if plan.Damaged { // first, while a full disk can still fail the call without harm
+		} else if l.settingAside != nil { // first, while a full disk can still fail the call without harm
 			if err := l.copyAside(segmentPath(l.path, f.segs[f.stopSegment].base, logSuffix)); err != nil {
 				return nil, 0, l.dir.handleError(err)
 			}
@@ -290,7 +322,7 @@ func (l *Log) truncateFound(f *Found, plan RecoveryPlan) (segs []*segment, size 
 	}
 	last.active = l.dir.activeFiles.handle(last.file, file)
 	last.size = 0
-	return segs, size, l.checkSealed(f, segs)
+	return segs, size, nil
 }
 
 // foundSegment returns a segment with a new file version.
@@ -299,8 +331,9 @@ func (l *Log) foundSegment(base, size int64) *segment {
 		maxTS: record.NoTimestamp, indexVersion: new(atomic.Uint64), txnIndexCRC: new(atomic.Uint32)}
 }
 
-// checkSealed reads what the view needs of each sealed segment, and rebuilds missing or unreadable indexes.
-func (l *Log) checkSealed(f *Found, segs []*segment) error {
+// checkSealed reads what the view needs of each sealed segment, and rebuilds missing or unreadable indexes. It also rebuilds
+// those of the suspects, which finds their damaged ranges.
+func (l *Log) checkSealed(segs []*segment, suspects []int64) error {
 	for i, s := range segs[:len(segs)-1] {
 		s.end = segs[i+1].base
 		b, err := readFile(l.dir.fs, s.sibling(timeSuffix), smallFileMax)
@@ -308,7 +341,7 @@ func (l *Log) checkSealed(f *Found, segs []*segment) error {
 		if err == nil && ok && len(times) > 0 {
 			s.maxTS = times[len(times)-1].ts
 		}
-		if err == nil && ok && (len(times) > 0 || s.size == 0) && l.indexLooksValid(s) {
+		if err == nil && ok && (len(times) > 0 || s.size == 0) && l.indexLooksValid(s) && !slices.Contains(suspects, s.base) {
 			continue
 		}
 		if err := l.rebuildIndexes(s); err != nil {
@@ -339,20 +372,31 @@ func (l *Log) indexLooksValid(s *segment) bool {
 	return err == nil && e.pos > 0 && int64(e.pos) < s.size
 }
 
-// rebuildIndexes builds both index files of a sealed segment from its batches.
+// rebuildIndexes builds both index files of a sealed segment from its batches. No reader may hold s.
 func (l *Log) rebuildIndexes(s *segment) error {
-	h, err := l.dir.handles.acquire(s.key())
+	x, err := l.indexFile(s, s.file)
 	if err != nil {
 		return err
 	}
-	defer h.release()
+	return l.writeIndexes(s, x)
+}
+
+// indexFile indexes a sealed segment from the file of that name, and sets its greatest timestamp.
+func (l *Log) indexFile(s *segment, name string) (*indexer, error) {
+	file, err := orMissing(l.dir.fs.Open(name))
+	if err != nil {
+		return nil, err
+	}
+	defer file.Close() //nolint:errcheck // read-only
+	r := l.newBatchReader(s, file, s.size, s.end)
+	defer r.close()
 	x := newIndexer(s.base, l.config.Load().IndexIntervalBytes)
-	if _, err := x.indexRange(h.f, 0, s.size, nil); err != nil {
-		return fmt.Errorf("index segment %s: %w", s.file, err)
+	if err := x.addAll(r, nil); err != nil {
+		return nil, fmt.Errorf("index segment %s: %w", s.file, err)
 	}
 	x.addTime()
 	s.maxTS, s.exactTS = x.maxTS, true
-	return l.writeIndexes(s, &x)
+	return &x, nil
 }
 
 // reopenActive computes the state of the append path from the segments. The last of them is open, size bytes long and
@@ -362,7 +406,9 @@ func (l *Log) reopenActive(segs []*segment, start, size, end int64, rebuild int)
 	s := segs[len(segs)-1]
 	l.resetActive(s)
 	var recent []batchPos
-	got, err := l.idx.indexRange(s.active.f, 0, size, func(h *record.Header, pos int64, _ *walker) error {
+	r := l.newBatchReader(s, s.active.f, size, end)
+	defer r.close()
+	err := l.idx.addAll(r, func(h *record.Header, pos int64) {
 		if pos == 0 {
 			l.firstTS = h.MaxTimestamp
 		}
@@ -370,18 +416,17 @@ func (l *Log) reopenActive(segs []*segment, start, size, end int64, rebuild int)
 			recent = append(recent[:0], recent[batchesRecent/2:]...)
 		}
 		recent = append(recent, batchPos{h.BaseOffset, pos})
-		return nil
 	})
 	if err != nil {
 		return fmt.Errorf("index segment %s: %w", s.file, err)
 	}
-	if size > 0 && got > end {
-		return fmt.Errorf("segment %s ends at offset %d, not %d: %w", s.file, got, end, errCorrupt)
+	if l.checkIndexed(s) != nil {
+		recent = nil // it must have every batch from its first on
 	}
 	if info, err := l.dir.fs.Stat(s.file); err == nil {
 		l.firstAppendAt = info.ModTime()
 	}
-	if err := l.loadProducers(segs, size, end, rebuild); err != nil {
+	if _, err := l.loadProducers(segs, size, end, rebuild); err != nil {
 		return err
 	}
 	l.producers.forgetDeleted(start)

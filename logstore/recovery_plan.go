@@ -24,8 +24,10 @@ type RecoveryPlan struct {
 
 // PlanRecovery evaluates the inspection for a restart class, and changes nothing. disk is set for commit.durability=disk.
 func (f *Found) PlanRecovery(class RestartClass, disk bool) RecoveryPlan {
-	plan := RecoveryPlan{End: max(f.end, f.state.start), Cut: f.kind != corruptNone, Reason: f.detail,
-		Lossy: class == LossyPower || class == LossyMedia}
+	plan := RecoveryPlan{Lossy: class == LossyPower || class == LossyMedia}
+	f = f.asRecovered(plan)
+	plan.End = max(f.end, f.state.start)
+	plan.Cut = f.kind != corruptNone
 	plan.Damaged, plan.Reason = f.damaged(class, disk)
 	if !plan.Damaged && plan.Cut {
 		plan.Reason = f.detail
@@ -46,6 +48,9 @@ func (f *Found) trustedHighWatermark(plan RecoveryPlan) int64 {
 func (f *Found) damaged(class RestartClass, disk bool) (bool, string) {
 	if f.stateLost != "" && class != LossyMedia {
 		return true, f.stateLost
+	}
+	if f.kind == corruptUnreadable {
+		return true, f.detail
 	}
 	switch class {
 	case Clean:

@@ -1,26 +1,25 @@
 package logstore
 
 import (
-	"fmt"
-
 	"cordwood/logstore/record"
 )
 
 // Replay calls f for every batch below bound, oldest first. It reads a snapshot of the log, unaffected by concurrent retention or
 // compaction. f must not retain the batch.
 func (l *Log) Replay(bound int64, f func(h *record.Header, batch []byte) error) error {
-	var pinned []pinnedSegment
+	var pinned []*handle // open even if they are renamed or deleted
 	defer func() {
 		for _, p := range pinned {
-			p.file.release()
+			p.release()
 		}
 	}()
-	var start int64
+	var replayed *view
+	var es epochs
 	if err := l.withView("replay", func(v *view) error {
 		for _, p := range pinned {
-			p.file.release()
+			p.release()
 		}
-		pinned, start = nil, v.start
+		pinned, replayed, es = nil, v, *l.epochs.Load()
 		for i, s := range v.segs {
 			if s.base >= bound {
 				break
@@ -29,8 +28,7 @@ func (l *Log) Replay(bound int64, f func(h *record.Header, batch []byte) error) 
 			if err != nil {
 				return err
 			}
-			size, _ := v.extent(i)
-			pinned = append(pinned, pinnedSegment{s.file, h, size})
+			pinned = append(pinned, h)
 		}
 		if l.rewrites.Load() != v.rewrites {
 			return errLogChanged
@@ -39,29 +37,19 @@ func (l *Log) Replay(bound int64, f func(h *record.Header, batch []byte) error) 
 	}); err != nil {
 		return err
 	}
-	for _, p := range pinned {
-		s := record.Scan(p.file.f, 0, p.size)
-		for s.Next() {
-			if s.Header.BaseOffset >= bound {
+	for i, p := range pinned {
+		r := l.batches(replayed, i, p.f)
+		r.epochs = es
+		err := r.each(bound, func(h *record.Header, batch []byte) error {
+			if h.EndOffset() <= replayed.start {
 				return nil
 			}
-			if s.Header.EndOffset() <= start {
-				continue
-			}
-			if err := f(&s.Header, s.Batch()); err != nil {
-				return err
-			}
-		}
-		if err := s.Err(); err != nil {
-			return l.wrapErr("replay", fmt.Errorf("segment %s at byte %d: %w", p.name, s.Pos, err))
+			return f(h, batch)
+		})
+		r.close()
+		if err != nil {
+			return err
 		}
 	}
 	return nil
-}
-
-// pinnedSegment keeps a segment's file open even if it is renamed or deleted.
-type pinnedSegment struct {
-	name string
-	file *handle
-	size int64
 }

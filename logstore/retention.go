@@ -254,6 +254,9 @@ func (l *Log) pastRetention(v *view, i int, limits retention, now time.Time) (bo
 	}
 	oldest := now.UnixMilli() - limits.ms
 	expired, err := l.segmentExpired(v, i, oldest)
+	if expired && l.checkIndexed(v.segs[i]) != nil { // the damaged batches may be newer than the others
+		return l.writtenBefore(v.segs[i], oldest)
+	}
 	if expired || err != nil || !limits.local {
 		return expired, err
 	}
@@ -264,7 +267,6 @@ func (l *Log) pastRetention(v *view, i int, limits retention, now time.Time) (bo
 // the batches are read before a segment is deleted.
 func (l *Log) segmentExpired(v *view, i int, oldest int64) (bool, error) {
 	s := v.segs[i]
-	size, _ := v.extent(i)
 	if s.active != nil || s.exactTS {
 		ts := s.maxTS
 		if s.active != nil {
@@ -284,7 +286,9 @@ func (l *Log) segmentExpired(v *view, i int, oldest int64) (bool, error) {
 	}
 	defer h.release()
 	x := newIndexer(s.base, l.config.Load().IndexIntervalBytes)
-	if _, err := x.indexRange(h.f, 0, size, nil); err != nil {
+	r := l.batches(v, i, h.f)
+	defer r.close()
+	if err := x.addAll(r, nil); err != nil {
 		return false, l.wrapErr("retain", err)
 	}
 	if x.maxTS != record.NoTimestamp {

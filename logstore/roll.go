@@ -97,6 +97,9 @@ func (l *Log) writeIndexes(s *segment, x *indexer) error {
 
 // writeSnapshot writes the producer state as of offset. It has a checksum, and is not synced if it can be rebuilt.
 func (l *Log) writeSnapshot(offset int64) error {
+	if l.CheckProducerState() != nil {
+		return nil //nolint:nilerr // recovery replays from an older snapshot
+	}
 	name := segmentPath(l.path, offset, snapshotSuffix)
 	encode := encodeSnapshot
 	if l.config.Load().Tiered {
@@ -111,24 +114,20 @@ func (l *Log) reindex(s *segment, active bool) {
 	if active {
 		return
 	}
+	if err := l.reindexSealed(s); err != nil {
+		l.dir.logger.Warn("failed to write the index of a segment", "segment", s.file, "err", err)
+	}
+}
+
+func (l *Log) reindexSealed(s *segment) error {
 	before := s.indexVersion.Load()
 	l.maintenanceMu.Lock()
 	defer l.maintenanceMu.Unlock()
 	if s.indexVersion.Load() != before || l.usable() != nil || !l.hasSegment(s) {
-		return
+		return l.usable()
 	}
 	l.dir.logger.Warn("rebuilding an index that does not match its segment", "segment", s.file)
-	h, err := l.dir.handles.acquire(s.key())
-	if err != nil {
-		return
-	}
-	defer h.release()
-	x := newIndexer(s.base, l.config.Load().IndexIntervalBytes)
-	if _, err := x.indexRange(h.f, 0, s.size, nil); err != nil {
-		return
-	}
-	x.addTime()
-	if err := l.writeIndexes(s, &x); err != nil {
-		l.dir.logger.Warn("failed to write the index of a segment", "segment", s.file, "err", err)
-	}
+	v := l.view.Load()
+	current := *v.segs[v.find(s.base)] // readers hold the original
+	return l.rebuildIndexes(&current)
 }

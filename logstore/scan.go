@@ -83,24 +83,6 @@ func (w *walker) bytes(off int64, n int) ([]byte, error) {
 	return (*w.buf)[:n], nil
 }
 
-// marker reads the content of the control batch at pos, nil if compaction emptied it.
-func (w *walker) marker(h *record.Header, pos int64) (*txnMarker, error) {
-	if !h.IsControl() || h.Size() > markerBytesMax {
-		return nil, nil
-	}
-	b, err := w.bytes(pos, int(h.Size()))
-	if err != nil {
-		return nil, err
-	}
-	if crc32.Checksum(b[crcStart:], record.Castagnoli) != h.CRC { // one bit distinguishes ABORT from COMMIT
-		return nil, fmt.Errorf("control batch at offset %d: %w", h.BaseOffset, errCorrupt)
-	}
-	if m, ok := parseTxnMarker(h, b); ok {
-		return &m, nil
-	}
-	return nil, nil
-}
-
 // corruption is the reason why a scan stopped before the end of a segment.
 type corruption uint8
 
@@ -121,12 +103,20 @@ var corruptionNames = [...]string{"", "a partial batch at the end", "zeros at th
 func (k corruption) String() string { return corruptionNames[k] }
 
 type scanResult struct {
-	pos    int64 // bytes that hold valid batches
-	end    int64 // offset after the last valid batch
-	last   int32 // epoch of the last valid batch; the given one if there is none
-	kind   corruption
-	err    error  // for corruptUnreadable
-	epochs epochs // of the batches: the first one's, and where each later one begins
+	pos       int64 // bytes that hold valid batches
+	end       int64 // offset after the last valid batch
+	last      int32 // epoch of the last valid batch; the given one if there is none
+	kind      corruption
+	lastBatch boundary // before the last valid batch
+	err       error    // for corruptUnreadable
+	epochs    epochs   // of the batches: the first one's, and where each later one begins
+}
+
+// rejectLast ends the scan before its last batch.
+func (s *scanResult) rejectLast() {
+	s.pos, s.end = s.lastBatch.pos, s.lastBatch.offset
+	s.epochs, _ = s.epochs.truncateFromEnd(s.end)
+	s.kind = corruptOrder
 }
 
 // scanSegment checks every batch of r in [pos, size): length, checksum, order. Offsets must continue from end without a gap, except
@@ -152,6 +142,7 @@ func scanSegment(r io.ReaderAt, pos, size, end, gapsBelow int64, epoch int32) sc
 			s.epochs = append(s.epochs, epochEntry{h.LeaderEpoch, h.BaseOffset})
 		}
 		s.last = h.LeaderEpoch
+		s.lastBatch = boundary{s.pos, s.end}
 		s.pos += h.Size()
 		s.end = h.EndOffset()
 	}
@@ -225,22 +216,54 @@ type window struct {
 	start int64
 	n     int
 	size  int64
+
+	ahead      int64 // bytes of the last read; it doubles, so that a short scan reads little
+	stop       int64 // reads ahead no further than this position, once it is set
+	unreadable bool  // a read has returned a disk error
+}
+
+// expect announces that the bytes up to a position will be read, and probably no others.
+func (w *window) expect(stop int64) {
+	w.stop = stop
+	w.ahead = int64(len(w.buf))
 }
 
 // at returns n bytes from off; n is at most the buffer's size. The result is valid until the next call.
 func (w *window) at(off int64, n int) ([]byte, error) {
 	if off < w.start || off+int64(n) > w.start+int64(w.n) {
-		want := int(min(int64(len(w.buf)), w.size-off))
-		if want < n {
-			return nil, io.ErrUnexpectedEOF
-		}
-		w.n = 0
-		if err := readFull(w.r, w.buf[:want], off); err != nil {
+		if err := w.fill(off, n); err != nil {
 			return nil, err
 		}
-		w.start, w.n = off, want
 	}
 	return w.buf[off-w.start:][:n], nil
+}
+
+// fill reads at least n bytes from off. A bad sector after them does not fail it.
+func (w *window) fill(off int64, n int) error {
+	if int64(n) > w.size-off {
+		return io.ErrUnexpectedEOF
+	}
+	w.ahead = min(max(2*w.ahead, walkLarge), int64(len(w.buf)))
+	want := min(w.ahead, w.size-off)
+	if w.stop > off {
+		want = min(want, w.stop-off)
+	}
+	w.start = off
+	w.n = 0
+	if want > int64(n) {
+		w.n, _ = w.r.ReadAt(w.buf[:want], off) // an error that concerns the n bytes recurs below
+		if w.n >= n {
+			return nil
+		}
+		w.n = 0
+		w.ahead = 0
+	}
+	if err := readFull(w.r, w.buf[:n], off); err != nil {
+		w.unreadable = w.unreadable || isUnreadable(err)
+		return err
+	}
+	w.n = n
+	return nil
 }
 
 func (w *window) checksum(from, to int64) (sum uint32, err error) {

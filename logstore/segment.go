@@ -6,6 +6,7 @@ import (
 	"io"
 	"io/fs"
 	"path"
+	"slices"
 	"sort"
 	"strconv"
 	"strings"
@@ -119,56 +120,65 @@ func (v *view) extent(i int) (size, end int64) {
 // errIndex triggers an index rebuild.
 var errIndex = errors.New("index entry does not match the segment")
 
-// locate returns the byte at which the first batch starts that ends after offset, in segment i of the view; the
-// segment's size if there is none. r reads the segment's file.
-func (l *Log) locate(v *view, i int, r io.ReaderAt, offset int64) (pos int64, err error) {
+// locate returns the boundary before the first batch that ends after offset, in segment i of the view; the segment's end if there is
+// none. file is the segment's. The batch itself may still be damaged.
+func (l *Log) locate(v *view, i int, file io.ReaderAt, offset int64) (boundary, error) {
 	s := v.segs[i]
 	size, end := v.extent(i)
 	if offset >= end {
-		return size, nil
+		return boundary{size, end}, nil
+	}
+	for _, d := range l.knownRanges() {
+		if d.version == s.version && d.From <= offset && offset < d.End {
+			return boundary{}, d
+		}
 	}
 	if offset <= s.base {
-		return 0, nil
+		return boundary{offset: s.base}, nil
 	}
 	last := i == len(v.segs)-1
 	if n := len(v.recent); last && n > 0 && offset >= v.recent[0].base {
 		j := sort.Search(n, func(j int) bool { return v.recent[j].base > offset })
-		return v.recent[j-1].pos, nil
+		return boundary{v.recent[j-1].pos, v.recent[j-1].base}, nil
 	}
 	from := l.floor(v, i, func(e indexEntry) bool { return s.base+int64(e.rel) > offset })
-	pos, err = walkTo(r, s.base, from, size, offset)
-	if errors.Is(err, errIndex) || from.pos > 0 && isCorrupt(err) {
-		l.reindex(s, last)
-		pos, err = walkTo(r, s.base, indexEntry{}, size, offset)
+	at, walkErr := walkTo(file, s.base, from, size, offset, l.state.Load().gapsBelow)
+	if walkErr == nil {
+		return at, nil
 	}
-	return pos, err
+	r := l.batches(v, i, file)
+	defer r.close()
+	err := r.seek(offset)
+	batchesIntact := err == nil && !slices.ContainsFunc(l.knownRanges(), func(d DamagedRange) bool { return d.version == s.version })
+	if batchesIntact && errors.Is(walkErr, errIndex) {
+		l.reindex(s, last)
+	}
+	return r.at, err
 }
 
-// walkTo reads headers from an index entry on until a batch ends after offset.
-func walkTo(r io.ReaderAt, base int64, from indexEntry, size, offset int64) (int64, error) {
-	if int64(from.pos) >= size {
-		if size == 0 {
-			return 0, nil
-		}
-		return 0, errIndex
-	}
+// walkTo reads headers from an index entry on until a batch ends after offset. Their offsets must be contiguous, which a single damaged
+// field would break.
+func walkTo(r io.ReaderAt, base int64, from indexEntry, size, offset, gapsBelow int64) (boundary, error) {
 	w := newWalker(r, int64(from.pos), size)
 	defer w.close()
-	for first := true; ; first = false {
-		h, pos, err := w.next()
-		if errors.Is(err, io.EOF) {
-			return size, nil
+	h, pos, err := w.next()
+	at := boundary{pos, base}
+	if from.pos > 0 {
+		if err != nil || h.LastOffset() != base+int64(from.rel) {
+			return at, errIndex
 		}
-		if err != nil {
-			return 0, err
-		}
-		if first && from.pos > 0 && h.LastOffset() != base+int64(from.rel) {
-			return 0, errIndex
+		at.offset = h.BaseOffset
+	}
+	for ; err == nil; h, pos, err = w.next() {
+		if !continues(&h, at.offset, gapsBelow) {
+			return at, errCorrupt
 		}
 		if h.LastOffset() >= offset {
-			return pos, nil
+			return at, nil
 		}
+		at = boundaryAfter(&h, pos)
 	}
+	return at, err
 }
 
 // floor returns the last index entry of segment i that is not above the target. The zero entry is the segment's first byte.
@@ -240,27 +250,20 @@ func (x *indexer) addTime() {
 // full reports whether a new segment must begin before the next entry.
 func (x *indexer) full() bool { return len(x.index) >= indexEntryMax || len(x.times) >= timeEntryMax }
 
-// indexRange adds the batches of a segment in [pos, size) to x and returns where they end.
-func (x *indexer) indexRange(
-	r io.ReaderAt, pos, size int64, each func(h *record.Header, pos int64, w *walker) error,
-) (end int64, err error) {
-	w := newWalker(r, pos, size)
-	defer w.close()
-	end = x.base
-	for {
-		h, at, err := w.next()
-		if errors.Is(err, io.EOF) {
-			return end, nil
-		}
-		if err != nil {
-			return end, err
-		}
-		x.add(&h, at)
-		end = h.EndOffset()
+// addAll indexes the remaining intact batches of r, and calls each for them unless it is nil. The indexes are rebuilt after the repair of
+// any range between them.
+func (x *indexer) addAll(r *batchReader, each func(h *record.Header, pos int64)) error {
+	r.recheck = true
+	skipped, err := r.skipDamage(func(h *record.Header, pos int64) error {
+		x.add(h, pos)
 		if each != nil {
-			if err := each(&h, at, w); err != nil {
-				return end, err
-			}
+			each(h, pos)
 		}
+		return nil
+	})
+	for _, d := range skipped {
+		d.unindexed = true
+		r.l.noteRange(d)
 	}
+	return err
 }

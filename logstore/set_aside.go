@@ -8,13 +8,12 @@ import (
 	"slices"
 	"strconv"
 	"strings"
-	"syscall"
 
 	"cordwood/logstore/record"
 )
 
-// A damaged log is repaired by truncating or emptying it, and fetching the rest from its leader. The leader's log may turn out to be
-// damaged too, or there may be no other replica, so what a repair removes can hold the only intact copy of a record. Those segment files
+// A log whose tail is damaged is cut there, and fetches the rest from its leader. The leader's log may turn out to be
+// damaged too, or there may be no other replica, so what a cut removes can hold the only intact copy of a record. Those segment files
 // are therefore set aside, in a subdirectory of the partition. Its name has the loss epoch at that time: as long as no unsafe election has
 // followed, a replica that is complete again has every committed record that the files have.
 
@@ -29,6 +28,9 @@ func newAsideDir(lossEpoch int32, number int) asideDir {
 }
 
 func parseAsideDir(name string) (d asideDir, ok bool) {
+	if name == lostDir.name {
+		return lostDir, true
+	}
 	numbers, hasPrefix := strings.CutPrefix(name, asidePrefix)
 	first, _, _ := strings.Cut(numbers, "-")
 	lossEpoch, err := strconv.ParseInt(first, 10, 32)
@@ -118,49 +120,13 @@ func (l *Log) copyAside(file string) error {
 	return syncDir(l.dir.fs, path.Dir(target))
 }
 
-// copyReadable copies and syncs a file of size bytes. Pages that the disk cannot read become zeros.
-func (l *Log) copyReadable(source, target string, size int64) (err error) {
-	const pageSize = 4 << 10
+// copyReadable copies and syncs a file of size bytes. Sectors that the disk cannot read become zeros.
+func (l *Log) copyReadable(source, target string, size int64) error {
 	from, err := l.dir.fs.Open(source)
 	if err != nil {
 		return err
 	}
-	defer func() { err = errors.Join(err, from.Close()) }()
-	to, err := l.dir.fs.Create(target)
-	if err != nil {
-		return err
-	}
-	defer func() { err = errors.Join(err, to.Close()) }()
-	buf := make([]byte, pageSize)
-	for at := int64(0); at < size; at += pageSize {
-		page := buf[:min(pageSize, size-at)]
-		err := readFull(from, page, at)
-		if errors.Is(err, syscall.EIO) {
-			clear(page)
-		} else if err != nil {
-			return err
-		}
-		if _, err := to.WriteAt(page, at); err != nil {
-			return err
-		}
-	}
-	return syncFile(to)
-}
-
-// ResetDamaged empties a damaged log, so that it can be fetched again from offset 0. Its segment files are set aside.
-func (l *Log) ResetDamaged() error {
-	l.maintenanceMu.Lock()
-	defer l.maintenanceMu.Unlock()
-	l.beginSetAside()
-	defer l.endSetAside()
-	if err := l.writable(); err != nil {
-		return err
-	}
-	// Create the directory while a full disk can still fail the call without harm.
-	if _, err := l.asideTarget(l.view.Load().active().file); err != nil {
-		return l.wrapErr("reset", l.dir.handleError(err))
-	}
-	return l.resetTo(0, record.NoEpoch)
+	return errors.Join(l.copyRange(from, 0, size, target), from.Close())
 }
 
 // SetAsideIn returns the names of the directories that were set aside in a loss epoch.
@@ -189,7 +155,7 @@ func (l *Log) DeleteSetAside(names []string) error {
 	if err := l.writable(); err != nil {
 		return err
 	}
-	if _, damaged := l.Damaged(); damaged || l.aside.Load() != before {
+	if _, damaged := l.Damaged(); damaged || len(l.DamagedRanges()) > 0 || l.aside.Load() != before {
 		return nil
 	}
 	for _, d := range l.asideDirs() {

@@ -47,7 +47,7 @@ func crashWithDamage(t *testing.T) (*testDir, *Found, map[string][]byte) {
 
 func TestRecoverySetsAsideWhatItCuts(t *testing.T) {
 	d, found, before := crashWithDamage(t)
-	l, err := found.Open(testConfig(), found.PlanRecovery(ProcessCrash, false))
+	l, err := found.Open(testConfig(), found.PlanRecovery(LossyPower, false))
 	require.NoError(t, err)
 	require.EqualValues(t, 2, l.EndOffset())
 
@@ -56,8 +56,12 @@ func TestRecoverySetsAsideWhatItCuts(t *testing.T) {
 	require.NoError(t, l.DeleteSetAside(l.SetAsideIn(1)))
 	require.Equal(t, before, d.segmentBytes(l.file("cordwood-aside-0-1")))
 
+	batches, err := l.Supply(BatchQuery{From: 10, End: 20, MaxBytes: 1 << 20})
+	require.NoError(t, err)
+	require.Equal(t, before[segmentName(10)+logSuffix], batches, "they still supply repairs")
+
 	prefix := d.segmentBytes(l.path)
-	require.NoError(t, l.ResetDamaged())
+	require.NoError(t, l.Salvage(0))
 	require.Equal(t, before, d.segmentBytes(l.file("cordwood-aside-0-1")), "a second repair has its own directory")
 	require.Equal(t, prefix, d.segmentBytes(l.file("cordwood-aside-0-2")))
 	require.NoError(t, l.DeleteSetAside(l.SetAsideIn(0)))
@@ -70,7 +74,7 @@ func TestRecoverySetsAsideWhatItCuts(t *testing.T) {
 
 func TestRecoveryWithoutSpaceCutsNothingAndCanBeRetried(t *testing.T) {
 	d, found, before := crashWithDamage(t)
-	plan := found.PlanRecovery(ProcessCrash, false)
+	plan := found.PlanRecovery(LossyPower, false)
 	fault := vfs.NewFault(d.mem, vfs.FaultOptions{})
 	d.Dir.fs = fault
 	require.NoError(t, fault.SetRules(vfs.Rule{Op: vfs.OpWrite, Path: asidePrefix + "*/*", Error: "ENOSPC"}))

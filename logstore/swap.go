@@ -19,6 +19,7 @@ import (
 type cleanedSegment struct {
 	l                *Log
 	group            []*segment
+	rewrites         uint64 // see pass
 	base             int64
 	name             string // path without a suffix
 	f                vfs.File
@@ -216,6 +217,9 @@ func (l *Log) swap(group []*segment, w *cleanedSegment, removedBelow int64) erro
 	defer l.maintenanceMu.Unlock()
 	if err := l.writable(); err != nil {
 		return err
+	}
+	if l.rewrites.Load() != w.rewrites { // a repair may have brought back values whose tombstones this pass removes
+		return errLogChanged
 	}
 	for _, s := range group {
 		if !l.hasSegment(s) {

@@ -37,6 +37,9 @@ func (l *Log) UploadBound() int64 {
 	if l.hw.Load() < l.txnUnknownBelow.Load() {
 		return 0
 	}
+	if damaged, found := l.FirstDamaged(l.remoteEnd.Load()); found {
+		return min(damaged, l.LastStableOffset())
+	}
 	return l.LastStableOffset()
 }
 
@@ -122,7 +125,11 @@ func (l *Log) producerSnapshot(offset int64) ([]byte, error) {
 		return nil, l.wrapErr("snapshot", err)
 	}
 	if sealed := v.segs[:v.find(offset)]; from < offset && len(sealed) > 0 {
-		if _, err := l.replaySegments(state, sealed, sealed[len(sealed)-1].size, from, offset); err != nil {
+		_, skipped, err := l.replaySegments(state, sealed, sealed[len(sealed)-1].size, from, offset)
+		if err == nil && len(skipped) > 0 {
+			err = skipped[0]
+		}
+		if err != nil {
 			return nil, l.wrapErr("snapshot", err)
 		}
 	}

@@ -39,10 +39,13 @@ func (l *Log) OffsetForTime(ts, bound int64) (offset, timestamp int64, epoch int
 func (l *Log) offsetForTime(v *view, ts, bound int64) (timeInfo, error) {
 	for i := range v.segs {
 		size, end := v.extent(i)
-		if size == 0 || end <= v.start || v.segs[i].base >= bound {
+		if end <= v.start || v.segs[i].base >= bound {
 			continue
 		}
-		if s := v.segs[i]; s.active == nil && s.exactTS && s.maxTS < ts {
+		if err := l.checkIndexed(v.segs[i]); err != nil {
+			return timeInfo{}, err
+		}
+		if s := v.segs[i]; size == 0 || s.active == nil && s.exactTS && s.maxTS < ts {
 			continue
 		}
 		info, err := l.timeInSegment(v, i, ts, bound)
@@ -59,7 +62,6 @@ func (l *Log) offsetForTime(v *view, ts, bound int64) (timeInfo, error) {
 // timeInSegment searches segment i from the time index's floor on.
 func (l *Log) timeInSegment(v *view, i int, ts, bound int64) (timeInfo, error) {
 	s := v.segs[i]
-	size, _ := v.extent(i)
 	h, err := l.open(v, i)
 	if err != nil {
 		return timeInfo{}, err
@@ -69,21 +71,20 @@ func (l *Log) timeInSegment(v *view, i int, ts, bound int64) (timeInfo, error) {
 	if e, ok := l.timeFloor(v, i, h.f, ts); ok {
 		from = max(from, s.base+int64(e.rel))
 	}
-	pos, err := l.locate(v, i, h.f, from)
+	batches, err := l.batchesFrom(v, i, h.f, from)
 	if err != nil {
 		return timeInfo{}, err
 	}
-	info, err := firstAtTime(h.f, pos, size, ts, v.start, bound)
+	defer batches.close()
+	info, err := firstAtTime(h.f, batches, ts, v.start, bound)
 	if err != nil {
 		return timeInfo{}, fmt.Errorf("segment %s %w", s.file, err)
 	}
 	return info, nil
 }
 
-// firstAtTime searches the batches in the bytes [pos, size) for the first record in [start, bound) whose timestamp is at least ts.
-func firstAtTime(r io.ReaderAt, pos, size, ts, start, bound int64) (timeInfo, error) {
-	w := newWalker(r, pos, size)
-	defer w.close()
+// firstAtTime searches the batches of w, which reads r, for the first record in [start, bound) whose timestamp is at least ts.
+func firstAtTime(r io.ReaderAt, w batchSource, ts, start, bound int64) (timeInfo, error) {
 	for {
 		b, at, err := w.next()
 		if errors.Is(err, io.EOF) || err == nil && b.BaseOffset >= bound {
@@ -128,11 +129,11 @@ func (l *Log) timeFloor(v *view, i int, r io.ReaderAt, ts int64) (timeEntry, boo
 		return timeEntry{}, false
 	}
 	size, _ := v.extent(i)
-	pos, err := l.locate(v, i, r, s.base+int64(e.rel))
+	at, err := l.locate(v, i, r, s.base+int64(e.rel))
 	if err != nil {
 		return timeEntry{}, false
 	}
-	w := newWalker(r, pos, size)
+	w := newWalker(r, at.pos, size)
 	defer w.close()
 	h, _, err := w.next()
 	if err != nil || h.LastOffset() != s.base+int64(e.rel) || h.MaxTimestamp != e.ts {
@@ -156,10 +157,13 @@ func (l *Log) maxTime(v *view, bound int64) (timeInfo, error) {
 	var found timeInfo
 	for i := range v.segs {
 		size, end := v.extent(i)
-		if size == 0 || end <= v.start || v.segs[i].base >= bound {
+		if end <= v.start || v.segs[i].base >= bound {
 			continue
 		}
-		if s := v.segs[i]; s.active == nil && s.exactTS && s.maxTS <= best {
+		if err := l.checkIndexed(v.segs[i]); err != nil {
+			return timeInfo{}, err
+		}
+		if s := v.segs[i]; size == 0 || s.active == nil && s.exactTS && s.maxTS <= best {
 			continue
 		}
 		info, err := l.maxInSegment(v, i, bound, best)
@@ -176,28 +180,26 @@ func (l *Log) maxTime(v *view, bound int64) (timeInfo, error) {
 // maxInSegment finds the first record with the greatest timestamp above floor.
 func (l *Log) maxInSegment(v *view, i int, bound, floor int64) (timeInfo, error) {
 	s := v.segs[i]
-	size, _ := v.extent(i)
 	h, err := l.open(v, i)
 	if err != nil {
 		return timeInfo{}, err
 	}
 	defer h.release()
-	pos, err := l.locate(v, i, h.f, v.start)
+	batches, err := l.batchesFrom(v, i, h.f, v.start)
 	if err != nil {
 		return timeInfo{}, err
 	}
-	info, err := firstAtMaxTime(h.f, pos, size, floor, v.start, bound)
+	defer batches.close()
+	info, err := firstAtMaxTime(h.f, batches, floor, v.start, bound)
 	if err != nil {
 		return timeInfo{}, fmt.Errorf("segment %s %w", s.file, err)
 	}
 	return info, nil
 }
 
-// firstAtMaxTime searches the batches in the bytes [pos, size) for the first record in [start, bound) with the greatest timestamp above
+// firstAtMaxTime searches the batches of w, which reads r, for the first record in [start, bound) with the greatest timestamp above
 // floor.
-func firstAtMaxTime(r io.ReaderAt, pos, size, floor, start, bound int64) (timeInfo, error) {
-	w := newWalker(r, pos, size)
-	defer w.close()
+func firstAtMaxTime(r io.ReaderAt, w batchSource, floor, start, bound int64) (timeInfo, error) {
 	var best record.Header
 	at, has := int64(0), false
 	for {

@@ -69,68 +69,56 @@ func (l *Log) truncate(end int64, salvage bool) error {
 	if err := l.truncateTo(v, i, pos, at); err != nil {
 		return l.wrapErr("truncate", err)
 	}
-	return l.clampCompactionState(at)
+	if err := l.clampCompactionState(at); err != nil {
+		return err
+	}
+	if _, endsInRange := l.FirstDamaged(at - 1); endsInRange && at > v.segs[i].base {
+		return l.pinEnd(at)
+	}
+	return nil
 }
 
-// truncationPoint returns the segment, position and offset of the first batch that ends after end. The removed batches may be
-// corrupt. To avoid trusting a corrupt header, the scanned headers must agree with each other and with the index, and the batch that
-// reaches end must pass its checksum. Otherwise it returns errCorrupt.
+// pinEnd durably begins a segment at the log end, which recovery could not tell from the damaged bytes before it. The caller holds mu.
+func (l *Log) pinEnd(end int64) error {
+	if err := l.roll(end); err != nil {
+		return err
+	}
+	return l.dir.handleError(syncDir(l.dir.fs, l.path))
+}
+
+// truncationPoint returns the segment, position and offset of the first batch that ends after end. It trusts only verified batches.
+//
+// A damaged range that begins below end keeps its bytes and its offsets below end, because those may be committed. The same holds for an
+// empty batch that replaced a range, which so becomes one again.
 func (l *Log) truncationPoint(v *view, end int64) (i int, pos, at int64, err error) {
 	i = v.find(end)
 	base := v.segs[i].base
 	if end <= base {
 		return i, 0, base, nil
 	}
-	h, err := l.open(v, i)
+	file, err := l.open(v, i)
 	if err != nil {
 		return 0, 0, 0, l.dir.handleError(err)
 	}
-	defer h.release()
-	// Start at the last indexed batch that is kept: the batch at end may be the corrupt one. Scan a sealed segment from its start,
-	// because a corrupt index cannot be rebuilt while maintenanceMu is held.
-	size, _ := v.extent(i)
-	w := newWalker(h.f, 0, size)
-	defer w.close()
-	reached, indexed := base, record.NoOffset // indexed is the first batch's last offset according to the index
-	if e, ok := floorEntry(v.index, uint32(end-base-1)); ok && i == len(v.segs)-1 && e.pos > 0 {
-		w.pos, reached, indexed = int64(e.pos), record.NoOffset, base+int64(e.rel)
-	}
-	gapsBelow := l.state.Load().gapsBelow
-	errAt := func(p int64, why error) error {
-		return fmt.Errorf("segment %s at byte %d: %w", v.segs[i].file, p, why)
-	}
-	for {
-		b, p, err := w.next()
-		if errors.Is(err, io.EOF) && reached != record.NoOffset && reached < gapsBelow {
-			return i, p, end, nil // compaction removed what was here
-		}
-		if errors.Is(err, io.EOF) {
-			err = errCorrupt
-		}
-		if err != nil {
-			return 0, 0, 0, errAt(p, err)
-		}
+	defer file.release()
+	r := l.batches(v, i, file.f)
+	defer r.close()
+	r.skipToIndexed(end)
+	for r.at.offset < end {
+		h, pos, err := r.next()
 		switch {
-		case reached == record.NoOffset && b.LastOffset() != indexed,
-			reached != record.NoOffset && (b.BaseOffset < reached || b.BaseOffset > reached && reached >= gapsBelow):
-			return 0, 0, 0, errAt(p, errCorrupt)
-		case b.BaseOffset >= end: // the log is to end in a gap that compaction left
-			return i, p, end, nil
-		case b.EndOffset() >= end:
-			_, kind, err := checkBatch(&window{r: h.f, buf: make([]byte, walkLarge), size: size}, p)
-			if err != nil {
-				return 0, 0, 0, l.dir.handleError(errAt(p, err))
-			}
-			if kind != corruptNone {
-				return 0, 0, 0, errAt(p, errCorrupt)
-			}
-			if b.EndOffset() == end {
-				return i, w.pos, end, nil
-			}
-			return i, p, b.BaseOffset, nil
+		case errors.Is(err, record.ErrDamagedRange):
+		case errors.Is(err, io.EOF), err == nil && h.BaseOffset >= end: // the log is to end in a gap that compaction left
+			return i, pos, end, nil
+		case err != nil:
+			return 0, 0, 0, l.dir.handleError(fmt.Errorf("segment %s at byte %d: %w", v.segs[i].file, pos, err))
+		case h.EndOffset() > end && h.IsFiller() && !l.mayHaveFillers(h.BaseOffset):
+			return i, pos, end, nil
+		case h.EndOffset() > end:
+			return i, pos, h.BaseOffset, nil
 		}
-		reached = b.EndOffset()
 	}
+	return i, r.at.pos, end, nil
 }
 
 // lowerCheckpoint durably caps the checkpointed offsets at end before data above it is removed, so that a crash in between does not
@@ -322,15 +310,7 @@ func (l *Log) replaceWithPrefix(name string, pos int64) (vfs.File, error) {
 	if err != nil {
 		return nil, err
 	}
-	buf := getBuf(chunkSize)
-	defer putBuf(buf)
-	for at := int64(0); at < pos && err == nil; {
-		b := (*buf)[:min(pos-at, chunkSize)]
-		if err = readFull(from, b, at); err == nil {
-			_, err = to.WriteAt(b, at)
-		}
-		at += int64(len(b))
-	}
+	err = copyReadable(io.NewOffsetWriter(to, 0), from, 0, pos, anySector)
 	if err == nil {
 		// Sync before the rename: a crash must not replace flushed bytes by unflushed ones.
 		err = syncFile(to)

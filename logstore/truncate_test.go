@@ -4,6 +4,8 @@ import (
 	"path"
 	"testing"
 
+	"github.com/stretchr/testify/require"
+
 	"cordwood/logstore/record"
 )
 
@@ -23,7 +25,6 @@ func flipHeaders(t *testing.T, interval, records int64) {
 	const rotten, batches = 2, 5
 	cfg := testConfig()
 	cfg.SegmentBytes, cfg.IndexIntervalBytes = 1<<20, interval
-	refused := 0
 	for bit := range 8 * record.HeaderSize {
 		for end := int64(1); end < records*batches; end++ {
 			d := newTestDir(t)
@@ -38,27 +39,16 @@ func flipHeaders(t *testing.T, interval, records int64) {
 			l.SetHighWatermark(whole * records)
 			flipBit(t, d, rotten*size*8+int64(bit))
 
-			err := l.Truncate(end)
-			stay := whole
-			switch {
-			case err == nil:
-			case isCorrupt(err) && end > records*rotten:
-				stay = batches
-				refused++
-			default:
-				t.Fatalf("bit %d, cut to %d: %v", bit, end, err)
+			require.NoError(t, l.Truncate(end), "bit %d, cut to %d", bit, end)
+			want := []int64{whole * records, whole * size, whole * records}
+			if inRotten := whole == rotten && end%records != 0; inRotten { // its boundaries are unknown
+				want = []int64{end, (whole + 1) * size, whole * records}
 			}
-			if l.EndOffset() != stay*records || l.Size() != stay*size || l.HighWatermark() != whole*records {
-				t.Fatalf("bit %d, cut to %d (%v): end %d, %d bytes, high watermark %d; want %d batches of %d bytes", bit, end, err, l.EndOffset(),
-					l.Size(), l.HighWatermark(), stay, size)
-			}
+			require.Equal(t, want, []int64{l.EndOffset(), l.Size(), l.HighWatermark()}, "bit %d, cut to %d", bit, end)
 			if err := d.Close(); err != nil {
 				t.Fatal(err)
 			}
 		}
-	}
-	if refused == 0 {
-		t.Fatal("no flip was noticed")
 	}
 }
 

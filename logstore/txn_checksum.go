@@ -42,7 +42,7 @@ func (s *segment) expectTxnIndex(txns []AbortedTxn) {
 // checkTxnIndex detects damage that happened while the log was open.
 func (s *segment) checkTxnIndex(index []byte) error {
 	if want := s.txnIndexCRC.Load(); want != 0 && crc32.ChecksumIEEE(index) != want {
-		return fmt.Errorf("%w: %s fails its checksum: restart the node to rebuild it", errTxnIndex, s.sibling(txnSuffix))
+		return fmt.Errorf("%w: %s fails its checksum", errTxnIndex, s.sibling(txnSuffix))
 	}
 	return nil
 }

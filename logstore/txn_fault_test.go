@@ -118,9 +118,13 @@ func TestIndexDamagedWhileOpenIsNotUsed(t *testing.T) {
 	for range 2 { // sealed by this process, then loaded
 		require.NoError(t, replaceFile(w.mem, segmentPath(w.log.path, 0, txnSuffix), nil, true))
 		_, err := w.log.Aborted(0, 3)
-		require.ErrorIs(t, err, errTxnIndex)
-		_, err = w.log.Clean(w.now, free)
-		require.ErrorIs(t, err, errTxnIndex)
+		require.ErrorIs(t, err, record.ErrDamagedRange)
+		cleaned, err := w.log.Clean(w.now, free)
+		require.NoError(t, err)
+		require.Zero(t, cleaned)
+		_, err = w.log.RebuildState()
+		require.NoError(t, err)
+		w.requireOnly("k", "committed")
 		w.restartClean()
 		w.requireOnly("k", "committed")
 	}

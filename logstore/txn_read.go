@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"io/fs"
 	"slices"
 
 	"cordwood/logstore/record"
@@ -15,6 +16,9 @@ func (l *Log) AbortedInRead(offset int64, read ReadInfo) (out []AbortedTxn, err 
 	err = l.withView("read aborted transactions of", func(v *view) error {
 		if offset < v.segs[0].base {
 			return fmt.Errorf("%w: %d was deleted during the read", record.ErrOffsetOutOfRange, offset)
+		}
+		if err := l.checkTransactions(v); err != nil {
+			return err
 		}
 		if len(read.Spans) == 0 || !v.hasAbortedFrom(offset) {
 			return nil
@@ -51,4 +55,20 @@ func spanEnd(s record.Span) (end int64, err error) {
 		}
 		end = h.EndOffset()
 	}
+}
+
+// checkTransactions returns an error unless the view's transactions and transaction indexes are complete.
+func (l *Log) checkTransactions(v *view) error {
+	if err := l.CheckProducerState(); err != nil {
+		return err
+	}
+	if l.rewrites.Load() != v.rewrites { // RebuildState may just have ended
+		return errLogChanged
+	}
+	return nil
+}
+
+// isBrokenFile reports whether err means that a file that can be rebuilt is wrong, unreadable or missing.
+func isBrokenFile(err error) bool {
+	return errors.Is(err, errTxnIndex) || errors.Is(err, fs.ErrNotExist) || isDamage(err)
 }

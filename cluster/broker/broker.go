@@ -17,6 +17,7 @@ import (
 	"cordwood/cluster/broker/internal/nodeclock"
 	"cordwood/cluster/controller"
 	"cordwood/cluster/coordinator"
+	"cordwood/cluster/internal/scrub"
 	"cordwood/cluster/internal/share"
 	"cordwood/cluster/internal/tier"
 	"cordwood/cluster/loop"
@@ -88,6 +89,7 @@ type Broker struct {
 	session      *session
 	expiry       *expiryWatcher
 	replicas     *replica.Manager
+	scrubber     *scrub.Scrubber
 	tier         *tier.Tier // nil without tier.url
 	groups       *coordinator.Coordinator
 	transactions *coordinator.Transactions
@@ -269,6 +271,7 @@ func (b *Broker) join(starting, running context.Context) error {
 	b.loops.Go(func() { b.newTxnLogs().resolveLoop(running) })
 	b.loops.Go(func() { b.logLimits(running) })
 	b.loops.Go(func() { b.runTier(running) })
+	b.loops.Go(func() { b.scrubber.Run(running) })
 	b.loops.Go(func() { b.shares.ResumeDeadLetters(running) })
 	b.loops.Go(func() { b.handlers.WatchBrokers(running) })
 	b.loops.Go(func() { b.expiry.run(running) })

@@ -11,6 +11,7 @@ import (
 	"cordwood/cluster/broker/internal/nodeclock"
 	"cordwood/cluster/controller"
 	"cordwood/cluster/coordinator"
+	"cordwood/cluster/internal/scrub"
 	"cordwood/cluster/internal/share"
 	"cordwood/cluster/membership"
 	"cordwood/cluster/replica"
@@ -27,7 +28,7 @@ type Metric struct {
 // Metrics describes all metrics that a node may export, sorted by name, except the Go runtime and process metrics.
 func Metrics() ([]Metric, error) {
 	parts := append(newOwnMetrics("", "", nil).all(), newExporter(nil), newHealthMetrics(nil), mirrorMetrics{}, limitMetrics{}, clusterInfo{})
-	parts = append(parts, nodeclock.NewMetrics(nil), newWriteMetrics(nil), shareMetrics{}, tierMetrics{})
+	parts = append(parts, nodeclock.NewMetrics(nil), newWriteMetrics(nil), shareMetrics{}, tierMetrics{}, &scrub.Scrubber{})
 	for _, more := range [][]prometheus.Collector{
 		audit.Metrics(), controller.Metrics(), coordinator.Metrics(), membership.Metrics(), replica.Metrics(), transport.Metrics(),
 		share.Metrics(),

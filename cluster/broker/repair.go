@@ -9,6 +9,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/cluster/internal/scrub"
 	"cordwood/fsm/partition"
 	"cordwood/logstore/record"
 	"cordwood/transport/dialect"
@@ -22,6 +23,14 @@ const (
 )
 
 const yieldTimeout = 10 * time.Second
+
+func (b *Broker) openScrubber() error {
+	b.scrubber = scrub.New(scrub.Options{
+		NodeID: b.cfg.Node.ID, Dir: b.dir, Replicas: b.replicas, Image: b.controller.Image, ScrubRaft: b.controller.ScrubFiles,
+		Period: b.cfg.Storage.ScrubPeriod.Std(), Rate: b.cfg.Storage.ScrubRate.Int64(), Wall: b.wall, Logger: b.log.With("component", "scrub"),
+	})
+	return b.registry.Register(b.scrubber)
+}
 
 // fetchBatches implements replica.Options.FetchBatches.
 func (b *Broker) fetchBatches(ctx context.Context, node int32, q partition.RepairRequest) (partition.RepairResponse, error) {

@@ -131,7 +131,7 @@ func (b *Broker) newHandlers() *api.Handlers {
 		Metadata: &metadataView{b.controller, b.up}, Replicas: b.replicas, Controller: b.up.controller,
 		ProducerIDs: newProducerIDs(b.up, b.session.epoch.Load), Peers: peers{b.up}, Groups: b.groups, History: b.history.Of,
 		Transactions: b.transactions, TxnPeers: newTxnPeers(b.up), Operations: b.controller,
-		Login: b.checker(), Shares: b.shares,
+		Login: b.checker(), Shares: b.shares, DamageAdmin: b.scrubber, SupplyBatches: b.replicas.SupplyBatches,
 		TxnLogs: b.newTxnLogs(), ImportLogs: b.replicas, SteadyLatency: b.replicas.SteadyLatency, TierAdmin: newTierAdmin(b),
 		Removed: b.history.LastRemoved, IsolatedFor: b.isolatedFor, SessionExpired: b.expiry.expired,
 	}, api.Options{Logger: b.log.With("component", "api"), Wall: b.wall,
@@ -327,13 +327,17 @@ func (b *Broker) openReplicas() error {
 		Logger: b.log.With("component", "replica"), Registerer: b.registry, Delay: b.delay(), Sure: b.holdsLeaderLease,
 		OnLeadership: b.onLeadership, CleanInterval: b.cfg.Storage.CompactionInterval.Std(), CleanRate: b.cfg.Storage.CompactionRate.Int64(),
 		FollowerReads: c.FollowerReads(), IsolatedWrites: c.IsolatedWrites, OnCommit: b.delays.observeCommit,
+		FetchBatches: b.fetchBatches, Yield: b.yield,
 	}
 	err := b.openTier(&opt)
 	if err != nil {
 		return err
 	}
 	b.replicas, err = replica.NewManager(opt)
-	return err
+	if err != nil {
+		return err
+	}
+	return b.openScrubber()
 }
 
 // dialer opens connections for fetching. Each belongs to its fetcher, not to the pool.

@@ -27,6 +27,7 @@ func (b *Broker) openTier(replicas *replica.Options) error {
 		Logger: b.log.With("component", "tier"),
 	})
 	replicas.RemoteReader, replicas.RemoteSnapshot = b.tier, b.tier.ProducerSnapshot
+	replicas.RemoteBatches = b.tier.Batches
 	return nil
 }
 

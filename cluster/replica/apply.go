@@ -161,7 +161,7 @@ func (m *Manager) reconfigure(id record.TopicID, image *metadata.Image) {
 func (m *Manager) reconcile(id record.PartitionID, image *metadata.Image) error {
 	err := m.applyRecord(id, image)
 	m.periodic.scheduleRetry(id, err, m.now())
-	if errors.Is(err, errAwaitsRemote) {
+	if errors.Is(err, errAwaitsRemote) || errors.Is(err, record.ErrDamagedRange) {
 		return nil
 	}
 	return err
@@ -191,7 +191,7 @@ func (m *Manager) applyRecord(id record.PartitionID, image *metadata.Image) erro
 		m.unfollow(id, metadata.NoNode)
 		return errors.Join(err, m.drop(p))
 	}
-	err = errors.Join(err, m.repairOnline(p, rec))
+	m.rejoinIfRecorded(p)
 	m.assignFetcher(p)
 	return err
 }

@@ -8,6 +8,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/fsm/metadata"
 	"cordwood/fsm/partition"
 	"cordwood/logstore/record"
 )
@@ -26,16 +27,7 @@ func damagedFollower(t *testing.T) (w *world, a, b *member) {
 		w.replayAll()
 	}
 	require.ElementsMatch(t, []int32{1, 2}, w.head().ISR)
-	f, err := b.disk.OpenReadWrite(segments(t, b)[0])
-	require.NoError(t, err)
-	_, err = f.WriteAt(bytes.Repeat([]byte{0xff}, 300), 0)
-	require.NoError(t, err)
-	require.NoError(t, f.Close())
-	// As a reader of a leader would that was deposed meanwhile.
-	_, err = b.part().log.Read(1, 100, 30, true)
-	require.Error(t, err)
-	_, broken := b.part().log.Damaged()
-	require.True(t, broken)
+	b.part().readFailed(record.ErrDamaged)
 	return w, a, b
 }
 
@@ -69,7 +61,7 @@ func TestForgetsPositionOfDamagedFollower(t *testing.T) {
 	require.Equal(t, b.be, w.head().Member(2).Cert)
 }
 
-// TestQueriesRepairedFollowerForItsPosition: it is empty again before the leader has heard of its damage, which takes no
+// TestQueriesRepairedFollowerForItsPosition: it fetches again before the leader has heard of its damage, which takes no
 // word of it until then. Without one from the leader it would wait there for records, out of the ISR.
 func TestQueriesRepairedFollowerForItsPosition(t *testing.T) {
 	w, a, b := damagedFollower(t)
@@ -78,7 +70,7 @@ func TestQueriesRepairedFollowerForItsPosition(t *testing.T) {
 	for range 60 {
 		b.round(1)
 	}
-	require.EqualValues(t, 0, b.part().log.EndOffset())
+	require.Equal(t, []int32{1}, w.head().ISR)
 	w.replayAll()
 	for range 60 {
 		b.round(1)
@@ -107,9 +99,7 @@ func TestKeepsLeadingWithoutFreeFileHandle(t *testing.T) {
 	require.ErrorIs(t, mustRespond(t, a.produce(1, newBatch(2))).Err, record.ErrDamaged)
 }
 
-// TestSalvagesTheSoundPartOfACompactedLog: no replica holds more, so nothing of it may go, although older values are missing there that
-// were removed for newer ones behind the damage.
-func TestSalvagesTheSoundPartOfACompactedLog(t *testing.T) {
+func TestOnlyAnOperatorGivesUpPartOfACompactedLog(t *testing.T) {
 	w := newWorld(t, 1)
 	w.create(1, 1)
 	w.replayAll()
@@ -134,13 +124,18 @@ func TestSalvagesTheSoundPartOfACompactedLog(t *testing.T) {
 		_, err = log.Read(at, 1, 30, true)
 	}
 	require.ErrorIs(t, err, record.ErrDamaged)
-	for range 5 {
-		a.heartbeat()
-		w.replayAll()
-		a.m.Reports([]record.PartitionID{w.head().ID})
-	}
-	_, damaged := log.Damaged()
-	require.False(t, damaged)
-	require.Positive(t, log.EndOffset(), "the sound part is the only copy")
-	require.True(t, partial(log))
+	a.repairRanges()
+	damaged := a.m.DamagedRanges(log)
+	require.Len(t, damaged, 1)
+	require.Equal(t, partition.RepairAwaitsUpgrade, damaged[0].Blocker)
+	w.enableGivingUp()
+	a.repairRanges()
+	damaged[0].Blocker, damaged[0].Detail = partition.RepairAwaitsOperator, "the topic is compacted"
+	require.Equal(t, damaged, a.m.DamagedRanges(log))
+
+	a.m.forceLoss(a.part(), metadata.LostRange{End: 30})
+	a.repairRanges()
+	require.Equal(t, []metadata.LostRange{{From: damaged[0].From, End: damaged[0].End}}, w.head().Lost)
+	require.Empty(t, a.m.DamagedRanges(log))
+	require.EqualValues(t, 30, log.EndOffset())
 }

@@ -44,6 +44,12 @@
 // session.go for the next heartbeat.
 // Options.OnLeadership is notified of leadership changes (leadership.go).
 //
+// # Damaged ranges
+//
+// range_schedule.go starts an attempt for each log that has some. It requests batches from the other replicas (range_repair.go,
+// range_supply.go), and decides what becomes of a range that nobody has (range_loss.go). A log whose end is in doubt loses its
+// certification instead (repair.go).
+//
 // # Isolated leaders
 //
 // A leader that hears from neither the controller nor its followers may have been replaced. It rejects produce requests, and fetches
@@ -75,8 +81,9 @@
 // # Goroutines
 //
 // One fetcher for every leader node, one sender of ISR proposals, one loop for timeouts and retries, one for the disk's periodic
-// work and one for early writeback. While there is work: up to eight workers that sync logs, and one that calls back. Waiting is done by
-// the caller: a connection's writer in Wait. An idle partition has no goroutine, no timer and no byte on the wire.
+// work and one for early writeback. While there is work: up to eight workers that sync logs, eight that repair them, and one that
+// calls back. Waiting is done by the caller:
+// a connection's writer in Wait. An idle partition has no goroutine, no timer and no byte on the wire.
 //
 // # Locks
 //

@@ -185,6 +185,10 @@ func (p *Partition) read(
 		p.addLeaderHint(a)
 		return 0, true
 	}
+	if errors.Is(err, record.ErrDamagedRange) && !remote.expired { // its repair wakes the fetch
+		remote.pending = true
+		return 0, false
+	}
 	if err != nil {
 		setFetchError(a, err)
 		return 0, true
@@ -222,6 +226,9 @@ func (p *Partition) validateFetch(q *partition.FetchPartition, committed bool, a
 	leader, err := p.leads(q.CurrentLeaderEpoch)
 	if err == nil && p.isolated() && q.FetchOffset >= p.readableEnd(committed) {
 		err = partition.ErrNotLeader // only a successor can have more
+	}
+	if err == nil && committed {
+		err = p.log.CheckProducerState()
 	}
 	if err != nil {
 		setFetchError(a, err)

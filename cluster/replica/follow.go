@@ -34,7 +34,7 @@ func (p *Partition) nextPosition(leader int32, seq int64, maxBytes int32, mode f
 		}
 	}
 	p.fetch.sentLogStart = p.log.StartOffset()
-	p.fetch.acked = partition.Position(p.rec, p.log)
+	p.fetch.acked = partition.IntactPosition(p.rec, p.log)
 	return partition.FetchPartition{
 		ID:                 p.id,
 		FetchOffset:        end,
@@ -59,7 +59,7 @@ func (p *Partition) NextAck(leader int32) (a partition.AckPosition, ok bool) {
 	if !p.may(toFetch) || p.rec.Leader != leader || p.fetch.req.LeaderEpoch != p.rec.LeaderEpoch {
 		return a, false
 	}
-	off := min(partition.Position(p.rec, p.log), p.fetch.req.Base)
+	off := min(partition.IntactPosition(p.rec, p.log), p.fetch.req.Base)
 	if off <= p.fetch.acked {
 		return a, false
 	}

@@ -63,7 +63,7 @@ func (p *Partition) validateFollowerRead(
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	// Without a broker session this node may follow a deposed leader.
-	if !p.may(toFetch) || p.fetch.unreadable || p.node.sessionExpired() {
+	if !p.may(toFetch) || p.fetch.unreadable || p.node.sessionExpired() || p.log.CheckProducerState() != nil {
 		return nil
 	}
 	follower, start := p.fetch.follower, p.log.StartOffset()

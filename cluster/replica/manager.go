@@ -47,6 +47,7 @@ type Manager struct {
 	alter    *alterQueue
 	session  sessionQueue
 	periodic periodicTasks
+	repairs  repairQueue
 	counts   counts
 	steady   steadyLatency
 	toSample trafficQueue
@@ -83,6 +84,7 @@ func NewManager(opt Options) (*Manager, error) {
 	m.steady.origin = m.now()
 	m.alter = newAlterQueue(m)
 	m.flushes = newFlushPool()
+	m.repairs.states = map[*Partition]*repairState{}
 	m.session.changed = loop.NewWaker()
 	m.orphans = loop.NewWaker()
 	m.periodic.resigned = loop.NewWaker()

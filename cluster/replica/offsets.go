@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"context"
 
 	"cordwood/fsm/partition"
@@ -29,7 +30,11 @@ func (p *Partition) ListOffset(q partition.ListOffsetsQuery) partition.ListOffse
 }
 
 func (p *Partition) listOffset(ctx context.Context, q partition.ListOffsetsQuery) partition.ListOffsetsResult {
+	staleBefore := p.log.CheckProducerState()
 	leader, v := p.offsetView(q.CurrentLeaderEpoch)
+	if v.err == nil && q.Committed { // the last stable offset is unknown meanwhile
+		v.err = cmp.Or(staleBefore, p.log.CheckProducerState())
+	}
 	if v.err != nil {
 		return noOffset(v.err, leader)
 	}

@@ -72,6 +72,13 @@ type Options struct {
 	// RemoteSnapshot reads the producer snapshot of remote.LastObject from the store. It is nil on a node without one.
 	RemoteSnapshot func(ctx context.Context, id record.PartitionID, remote *metadata.RemoteLog) ([]byte, error)
 
+	// FetchBatches sends a request to another node's SupplyBatches. If it is nil, the copies of other replicas are unknown.
+	FetchBatches func(ctx context.Context, node int32, q partition.RepairRequest) (partition.RepairResponse, error)
+	// RemoteBatches reads batches for a repair from the store; the first holds offset. It is nil on a node without one.
+	RemoteBatches func(ctx context.Context, id record.PartitionID, remote *metadata.RemoteLog, offset int64) ([]byte, error)
+	// Yield transfers the leadership of a partition that this node cannot repair. It may be nil.
+	Yield func(ctx context.Context, id record.PartitionID, to int32) error
+
 	// OnLeadership is notified of leadership changes: of a gain once the high watermark reaches the epoch's start offset, of a loss
 	// immediately. Calls are ordered and never overlap; see callbacks. It may be nil.
 	OnLeadership func(Leadership)

@@ -22,6 +22,8 @@ import (
 type node interface {
 	now() time.Time
 	brokers() partition.Brokers
+	// record reads the image that is being applied.
+	record(id record.PartitionID) *metadata.Partition
 	// holdsLease reports whether this node holds the leader lease; see Options.Sure.
 	holdsLease(id record.PartitionID, epoch int32) bool
 	// sessionExpired and followerSilence determine whether a leader is isolated; see Manager.SetSessionExpired.
@@ -342,7 +344,7 @@ func (p *Partition) becomeLeader(rec *metadata.Partition, epochStart int64, now 
 	p.notifyLeadership()
 	p.notify()
 	p.txns = txnState{}
-	if rec.LossEpoch > 0 && p.log.HasOpenTxns() {
+	if (rec.LossEpoch > 0 || len(rec.Lost) > 0) && p.log.HasOpenTxns() {
 		p.node.orphansFound()
 	}
 	if p.slog.Enabled(context.Background(), slog.LevelDebug) {
@@ -467,7 +469,7 @@ func (p *Partition) resumeTicks() {
 
 // fail takes the replica offline after a log error. The caller holds mu.
 func (p *Partition) fail(err error) {
-	if errors.Is(err, record.ErrDirFull) || errors.Is(err, errAwaitsRemote) || errors.Is(err, record.ErrClosed) {
+	if isTransient(err) || errors.Is(err, record.ErrClosed) {
 		return // transient, or the node is shutting down
 	}
 	p.failed = err

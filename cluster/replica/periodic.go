@@ -42,12 +42,16 @@ const (
 	reconcileBackoffMax = 5 * time.Second
 )
 
-// scheduleRetry schedules another reconcile after a full disk, a failed repair or a wait for the store. Any other result clears the
-// backoff.
+// isTransient reports whether an error ends with a full disk, a repair or a wait for the store.
+func isTransient(err error) bool {
+	return errors.Is(err, record.ErrDirFull) || errors.Is(err, record.ErrDamagedRange) || errors.Is(err, errAwaitsRemote)
+}
+
+// scheduleRetry schedules another reconcile after a transient error. Any other result clears the backoff.
 func (d *periodicTasks) scheduleRetry(id record.PartitionID, err error, now time.Time) {
 	d.mu.Lock()
 	defer d.mu.Unlock()
-	if !errors.Is(err, record.ErrDirFull) && !errors.Is(err, errRepairFailed) && !errors.Is(err, errAwaitsRemote) {
+	if !isTransient(err) {
 		delete(d.retries, id)
 		return
 	}

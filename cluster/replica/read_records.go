@@ -34,7 +34,7 @@ type records struct {
 // remoteWait connects a request to the downloads that its reads start.
 type remoteWait struct {
 	wake    loop.Waker // may be nil
-	pending bool       // set by a read that returns nothing until a download ends
+	pending bool       // set by a read that returns nothing until a download or a repair ends
 	expired bool       // the request waits no longer
 }
 

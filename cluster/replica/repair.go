@@ -112,7 +112,7 @@ func (m *Manager) replace(f *logstore.Found, t *metadata.Topic, rec *metadata.Pa
 	return m.opt.Dir.Create(t.Name, rec.ID, m.config(t, rec))
 }
 
-// OnDamage is called by the log directory when it detects corruption.
+// OnDamage withdraws the certification of a replica whose log may be incomplete.
 func (m *Manager) OnDamage(l *logstore.Log, reason string) {
 	if p := m.find(l.ID()); p != nil && p.log == l {
 		m.reportDamage(p, reason)
@@ -125,68 +125,15 @@ func (m *Manager) reportDamage(p *Partition, reason string) {
 	m.damage(p.id)
 }
 
-// repairOnline repairs a running damaged replica once the metadata records the damage. If the partition has a leader, the log is
-// emptied and replicated again. Without one the bytes may be the only copy, so they stay until no replica is known to hold everything;
-// then the valid prefix takes part in the election, as after a start. An error is errRepairFailed: try again later.
-func (m *Manager) repairOnline(p *Partition, rec *metadata.Partition) error {
-	if rec == nil || !m.damageRecorded(p.id) {
-		return nil
+// rejoinIfRecorded lets a running replica fetch and report again once the metadata records its damage. It keeps its log: the leader
+// truncates what diverges, and certifies the rest. Damaged ranges are repaired independently.
+func (m *Manager) rejoinIfRecorded(p *Partition) {
+	if !m.damageRecorded(p.id) {
+		return
 	}
-	var err error
-	switch {
-	case rec.Leader != metadata.NoNode:
-		err = p.resync()
-	case m.image().Safety(rec) == metadata.OfflineUnsafe:
-		err = p.salvage()
-	default:
-		return nil
-	}
-	if err != nil {
-		p.logger().Warn("failed to repair a damaged log: retrying", "err", err)
-		return fmt.Errorf("%w: partition %s: %w", errRepairFailed, p.id, err)
-	}
-	m.session.clearDamage(p.id)
-	return nil
-}
-
-// errRepairFailed is returned when a damaged log could not be prepared for its repair.
-var errRepairFailed = errors.New("damaged log is not repaired yet")
-
-// resync empties a damaged log, so that its leader sends all of it again.
-func (p *Partition) resync() error {
-	p.writeMu.Lock()
-	defer p.writeMu.Unlock()
-	p.mu.Lock()
-	p.setFollower(nil)
-	p.mu.Unlock()
-	if err := p.log.ResetDamaged(); err != nil {
-		return err
-	}
-	p.repaired()
-	return nil
-}
-
-// salvage truncates a damaged log at its first corrupt batch.
-func (p *Partition) salvage() error {
-	p.writeMu.Lock()
-	defer p.writeMu.Unlock()
-	end := p.log.EndOffset()
-	to := p.validEnd()
-	if err := p.log.Salvage(to); err != nil {
-		return err
-	}
-	if p.log.HighWatermark() > to {
-		p.log.SetHighWatermark(to)
-	}
-	p.node.truncated(end-to, true)
-	p.logger().Warn("truncated a damaged log to its readable part: no replica is known to hold every record", "from", end, "to", to)
-	p.repaired()
-	return nil
-}
-
-func (p *Partition) repaired() {
 	p.log.Repaired()
 	p.mu.Lock()
 	p.failed = nil
 	p.mu.Unlock()
+	m.session.clearDamage(p.id)
 }

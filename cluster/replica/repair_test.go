@@ -139,8 +139,8 @@ func TestDamageFoundByTruncationIsOwnDamage(t *testing.T) {
 	for range 3 {
 		a.round(2)
 	}
-	require.ErrorIs(t, a.part().failed, record.ErrCorruptBatch)
-	require.Contains(t, a.m.session.damaged, w.head().ID, "told to the controller")
+	require.Equal(t, []record.PartitionID{w.head().ID}, a.m.DrainSession().Unrepaired)
+	a.repairRanges()
 	for range 12 {
 		a.heartbeat()
 		w.replayAll()

@@ -12,26 +12,12 @@ func (m *Manager) Reports(ids []record.PartitionID) []metadata.ReplicaReportItem
 	var out []metadata.ReplicaReportItem
 	for _, id := range ids {
 		if p := m.find(id); p != nil {
-			m.repairForReport(p)
 			if r, ok := p.Report(); ok {
 				out = append(out, r)
 			}
 		}
 	}
 	return out
-}
-
-// repairForReport repairs a damaged replica whose report the controller waits for. It does nothing during a metadata update; the
-// controller retries.
-func (m *Manager) repairForReport(p *Partition) {
-	rec := m.record(p.id)
-	if rec == nil || !m.damageRecorded(p.id) || !m.reconcileMu.TryLock() {
-		return
-	}
-	defer m.reconcileMu.Unlock()
-	if err := m.repairOnline(p, rec); err != nil {
-		m.periodic.scheduleRetry(p.id, err, m.now())
-	}
 }
 
 // Report returns this replica's log end, after it has fenced all earlier epochs. ok is false if the log must be synced first; the

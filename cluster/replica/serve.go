@@ -27,8 +27,8 @@ func (p *Partition) Follow(l *followerSession, fp *partition.FetchPartition, now
 	return v.Err
 }
 
-// Serve reads at most maxBytes, or one batch, for a follower. With check it verifies checksums first: the follower's previous session
-// may have failed on corruption in this log, which would otherwise go undetected.
+// Serve reads at most maxBytes, or one batch, for a follower. With check it verifies even those that were just appended: the
+// follower's previous session may have failed on damage in this log.
 func (p *Partition) Serve(fp *partition.FetchPartition, maxBytes int64, check bool, a *partition.FetchPartitionResult) {
 	leader := p.Place(fp, a)
 	end := p.log.EndOffset()
@@ -36,14 +36,14 @@ func (p *Partition) Serve(fp *partition.FetchPartition, maxBytes int64, check bo
 	if leader == nil || fp.FetchOffset >= end || windowFull {
 		return
 	}
+	if check {
+		p.log.VerifyAllReads()
+	}
 	read := p.log.ReadReplica
 	if fp.Stream != 0 {
 		read = p.log.ReadReplicaBatches
 	}
 	info, err := read(fp.FetchOffset, int32(min(int64(fp.MaxBytes), maxBytes)), end)
-	if err == nil && check {
-		_, err = p.verifyBatches(fp.FetchOffset, info.Spans)
-	}
 	p.mu.Lock()
 	// Trust what was read only while this replica still leads: a log is truncated only after its leader was deposed.
 	if deposed := p.leader != leader; deposed || err != nil {

@@ -41,6 +41,10 @@ type SessionNews struct {
 	// RemoteLogs and TierStore are sent again until the metadata shows their outcome. RemoteLogs are in the order they were proposed.
 	RemoteLogs []metadata.RemoteLogChange
 	TierStore  *string
+	// Lost are damaged ranges that leaders give up. They are sent again until the metadata shows them.
+	Lost []metadata.RangeLoss
+	// Unrepaired are all replicas that have a damaged range.
+	Unrepaired []record.PartitionID
 }
 
 type certKey struct {
@@ -53,7 +57,7 @@ func (m *Manager) SessionChanged() <-chan struct{} { return m.session.changed }
 
 // DrainSession returns what the next heartbeat carries, and forgets what is sent only once.
 func (m *Manager) DrainSession() SessionNews {
-	n := SessionNews{RemoteLogs: m.remoteChangesDue(), TierStore: m.unreportedStore()}
+	n := SessionNews{RemoteLogs: m.remoteChangesDue(), TierStore: m.unreportedStore(), Lost: m.proposedLosses(), Unrepaired: m.unrepaired()}
 	q := &m.session
 	q.mu.Lock()
 	defer q.mu.Unlock()

@@ -11,7 +11,7 @@ import (
 // deleteSetAside deletes the segment files that repairs have set aside, where they are no longer needed.
 func (m *Manager) deleteSetAside() {
 	for _, log := range m.opt.Dir.LogsWithSetAside() {
-		err := m.deleteSetAsideOf(log)
+		err := errors.Join(m.deleteSetAsideOf(log), log.ExpireSetAside())
 		if err != nil && !errors.Is(err, record.ErrClosed) {
 			m.opt.Logger.Warn("failed to delete set-aside segments: retrying", "partition", log.ID().String(), "err", err)
 		}

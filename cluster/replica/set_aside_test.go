@@ -37,12 +37,22 @@ func segmentFiles(t *testing.T, n *member, dir string) map[string]string {
 
 const firstAsideDir = "/data/t-0/cordwood-aside-0-1"
 
-func TestKeepsEmptiedLogUntilReplicaIsCertified(t *testing.T) {
+// crashWithDamagedTail returns the last segment, as the recovery finds it.
+func crashWithDamagedTail(t *testing.T, n *member) map[string]string {
+	names := segments(t, n)
+	last := path.Base(names[len(names)-1])
+	n.crash(vfs.CrashKeep, 1)
+	flip(t, n, len(names)-1, int64(len(segmentFiles(t, n, "/data/t-0")[last]))-1)
+	return map[string]string{last: segmentFiles(t, n, "/data/t-0")[last]}
+}
+
+func TestKeepsCutSegmentUntilReplicaIsCertified(t *testing.T) {
 	w, a, b := damagedFollower(t)
-	before := segmentFiles(t, b, "/data/t-0")
-	b.heartbeat()
+	before := crashWithDamagedTail(t, b)
+	b.start()
+	w.unfence(2)
 	w.replayAll()
-	require.EqualValues(t, 0, b.part().log.EndOffset())
+	require.EqualValues(t, 29, b.part().log.EndOffset())
 	b.m.deleteSetAside()
 	require.Equal(t, before, segmentFiles(t, b, firstAsideDir))
 
@@ -60,7 +70,7 @@ func TestKeepsEmptiedLogUntilReplicaIsCertified(t *testing.T) {
 	require.Empty(t, b.dir.LogsWithSetAside())
 }
 
-func TestKeepsSalvagedSegmentsAfterUnsafeElection(t *testing.T) {
+func TestKeepsCutSegmentAfterUnsafeElection(t *testing.T) {
 	w := newWorld(t, 1)
 	id := w.create(1, 1)
 	w.replayAll()
@@ -68,14 +78,13 @@ func TestKeepsSalvagedSegmentsAfterUnsafeElection(t *testing.T) {
 	for i := range 30 {
 		a.produce(1, newBatch(i))
 	}
-	flip(t, a, 0, int64(len(newBatch(0)))+70)
-	before := segmentFiles(t, a, "/data/t-0")
-	a.m.OnDamage(a.part().log, "a read found it")
-	a.heartbeat()
+	before := crashWithDamagedTail(t, a)
+	a.start()
+	w.unfence(1)
 	w.replayAll()
 	reports := a.m.Reports([]record.PartitionID{id})
 	require.Len(t, reports, 1)
-	require.EqualValues(t, 1, reports[0].End)
+	require.EqualValues(t, 29, reports[0].End)
 	r := w.do(&metadata.UnsafeElect{Elections: []metadata.UnsafeElection{{Partition: id, Epoch: w.head().LeaderEpoch, Leader: w.epoch(1),
 		Reports: []metadata.ReplicaReport{{Broker: w.epoch(1), LastEpoch: reports[0].LastEpoch, End: reports[0].End, HW: reports[0].HW}}}}})
 	require.NoError(t, r.Items[0])
@@ -88,7 +97,7 @@ func TestKeepsSalvagedSegmentsAfterUnsafeElection(t *testing.T) {
 func TestStartsWhileRepairWaitsForSpace(t *testing.T) {
 	w, _, b := damagedFollower(t)
 	b.heartbeat()
-	b.crash(vfs.CrashKeep, 1)
+	cut := crashWithDamagedTail(t, b)
 	before := segmentFiles(t, b, "/data/t-0")
 	b.disk.SetCapacity(int64(len(before["00000000000000000000.log"]))/2 + usedBytes(t, b.disk))
 	require.NoError(t, b.open())
@@ -99,7 +108,7 @@ func TestStartsWhileRepairWaitsForSpace(t *testing.T) {
 	b.settle()
 	w.replayAll()
 	require.NotNil(t, b.part())
-	require.Equal(t, before, segmentFiles(t, b, firstAsideDir))
+	require.Equal(t, cut, segmentFiles(t, b, firstAsideDir))
 }
 
 func usedBytes(t *testing.T, disk *vfs.Mem) int64 {

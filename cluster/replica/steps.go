@@ -181,6 +181,14 @@ func (s *Steps) DownloadStep() bool { return s.downloadNext(context.Background()
 // LogStart returns the log start offset that clients get.
 func (p *Partition) LogStart() int64 { return p.logStart() }
 
+// RepairStep runs the repairs of damaged ranges that are due.
+func (s *Steps) RepairStep() {
+	due, _ := s.dueRepairs()
+	for _, a := range due {
+		s.attemptRepair(context.Background(), a)
+	}
+}
+
 // FlushStep does what one flush worker does next. It returns false if no log needs an fsync.
 func (s *Steps) FlushStep() bool {
 	s.flushes.mu.Lock()

@@ -7,6 +7,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/fsm/metadata"
 	"cordwood/fsm/partition"
 	"cordwood/logstore/vfs"
 )
@@ -131,9 +132,9 @@ func TestRepairsDamagedReplicaFromLeader(t *testing.T) {
 	b.start()
 	w.replayAll()
 	p := w.head()
-	require.NotContains(t, p.ISR, int32(2))
+	require.True(t, metadata.Trusted(p, 2, w.st.Image().Broker), "it knows its log end")
 	w.unfence(2)
-	w.replayAll()
+	b.repairRanges()
 	for range 60 {
 		b.round(1)
 		a.tick()
@@ -143,7 +144,6 @@ func TestRepairsDamagedReplicaFromLeader(t *testing.T) {
 	_, lb := lines(t, b.part().log)
 	require.Equal(t, la, lb)
 	require.ElementsMatch(t, []int32{1, 2}, w.head().ISR)
-	require.Equal(t, b.be, w.head().Member(2).Cert, "certified again")
 }
 
 func segments(t testing.TB, n *member) (names []string) {

@@ -203,9 +203,12 @@ func rawLog(t *testing.T, p *Partition) (all []byte) {
 			require.NoError(t, err)
 			all = append(all, b...)
 		}
-		verified, err := p.verifyBatches(at, info.Spans)
-		require.NoError(t, err)
-		require.Equal(t, verified, info.End)
+		last := info.Spans[len(info.Spans)-1]
+		batches := record.Scan(last.Src, last.Off, last.Off+last.Len)
+		for batches.Next() {
+		}
+		require.NoError(t, batches.Err())
+		require.Equal(t, batches.Header.EndOffset(), info.End)
 		release(info.Spans)
 		at = info.End
 	}

@@ -44,6 +44,9 @@ func (m *Manager) GuardTxn(id record.PartitionID, producerID int64, epoch int16,
 	if err != nil {
 		return partition.TxnGuard{}, err
 	}
+	if err := p.log.CheckProducerState(); err != nil {
+		return partition.TxnGuard{}, err
+	}
 	if p.isolated() {
 		return partition.TxnGuard{}, partition.ErrNotLeader
 	}
@@ -91,6 +94,9 @@ func (m *Manager) AppendTxnMarker(
 
 // write applies the transaction checks that b needs and writes it to the log. The caller holds writeMu.
 func (p *Partition) write(b *appendRequest, epoch int32) (info logstore.AppendInfo, err error) {
+	if err := p.log.CheckProducerState(); err != nil {
+		return info, err
+	}
 	if b.Import != nil {
 		return p.writeImport(b, epoch)
 	}
@@ -109,7 +115,11 @@ func (p *Partition) write(b *appendRequest, epoch int32) (info logstore.AppendIn
 			return info, err
 		}
 	}
-	return p.log.Append(b.Records, &b.Header, epoch, b.FromZero)
+	info, err = p.log.Append(b.Records, &b.Header, epoch, b.FromZero)
+	if info.Duplicate {
+		err = p.checkNotLost(info)
+	}
+	return info, err
 }
 
 // checkGuard checks that a verified batch still belongs to an ongoing transaction. The caller holds writeMu.

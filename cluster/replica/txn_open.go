@@ -53,6 +53,9 @@ func (p *Partition) openTxns() ([]partition.OpenTxn, error) {
 		err = metadata.ErrReadOnly
 	}
 	p.mu.Unlock()
+	if err == nil {
+		err = p.log.CheckProducerState()
+	}
 	if err != nil {
 		return nil, err
 	}
@@ -77,7 +80,10 @@ func (p *Partition) orphaned(t logstore.ProducerTxn) bool {
 		return false
 	}
 	predatesLoss := max(t.LeaderEpoch, 0) < p.rec.LossEpoch
-	return predatesLoss || p.txns.superseded[t.FirstOffset]
+	spansLostRange := slices.ContainsFunc(p.rec.Lost, func(r metadata.LostRange) bool {
+		return t.FirstOffset < r.End && p.log.EpochAt(r.From) == r.Epoch
+	})
+	return predatesLoss || spansLostRange || p.txns.superseded[t.FirstOffset]
 }
 
 // supersede marks an open transaction as orphaned because the coordinator is at a later one, which happens if the coordinator lost

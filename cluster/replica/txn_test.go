@@ -314,8 +314,9 @@ func TestCorruptionFoundWhileOpeningIsRepaired(t *testing.T) {
 				aborted := w.corruptOldSegment(n, at, lost)
 
 				n.start()
-				require.EqualValues(t, -1, w.head().Member(2).Cert, "the damage is reported")
-				require.Nil(t, n.m.find(w.id), "nothing is served before the repair")
+				require.ErrorIs(t, n.part().log.CheckProducerState(), record.ErrDamagedRange)
+				require.Zero(t, n.part().log.LastStableOffset(), "nothing is stable before the repair")
+				n.repairRanges()
 				w.unfence(2)
 				w.requireStable(-1, aborted)
 				require.Contains(t, w.head().ISR, n.id)
@@ -332,7 +333,14 @@ func TestCorruptionFoundWhileOpeningNeverTruncatesTheOnlyReplica(t *testing.T) {
 	w.corruptOldSegment(n, 16, ".txnindex")
 	before := segments(t, n)
 
-	require.ErrorContains(t, n.open(), before[0])
+	n.start()
+	w.unfence(1)
+	w.enableGivingUp()
+	n.repairRanges()
+	require.Equal(t, partition.RepairAwaitsOperator, n.m.DamagedRanges(n.part().log)[0].Blocker)
+	latest := n.part().ListOffset(partition.ListOffsetsQuery{Timestamp: partition.LatestTimestamp, CurrentLeaderEpoch: -1, Committed: true})
+	require.ErrorIs(t, latest.Err, record.ErrDamagedRange)
+	require.ErrorIs(t, mustRespond(t, n.produce(1, newBatch(1))).Err, record.ErrDamagedRange)
 	require.Equal(t, before, segments(t, n))
 }
 

@@ -2,11 +2,15 @@ package replica
 
 import (
 	"context"
+	"io"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
 
 	"cordwood/fsm/metadata"
+	"cordwood/fsm/partition"
+	"cordwood/logstore"
 	"cordwood/logstore/record"
 	"cordwood/transport/dialect"
 )
@@ -24,8 +28,25 @@ func flip(t *testing.T, n *member, segment int, at int64) {
 	require.NoError(t, f.Close())
 }
 
+func (w *world) fetchBatches(_ context.Context, node int32, q partition.RepairRequest) (partition.RepairResponse, error) {
+	if w.nodes[node].m == nil {
+		return partition.RepairResponse{}, io.EOF
+	}
+	return w.nodes[node].m.SupplyBatches(q), nil
+}
+
+// repairRanges runs enough attempts to repair or give up what can be.
+func (n *member) repairRanges() {
+	for range 4 {
+		n.w.now = n.w.now.Add(maxRepairBackoff)
+		(&Steps{Manager: n.m}).RepairStep()
+		n.heartbeat()
+		n.w.replayAll()
+	}
+}
+
 // TestLeaderFindsOwnDamageWhenFollowerIsStuck: the follower refuses the batch and ends the connection; in the next
-// session the leader reads through what it serves, finds it, and the replica that is whole leads.
+// session the leader reads through what it serves, finds it, and repairs it from the replica that is whole.
 func TestLeaderFindsOwnDamageWhenFollowerIsStuck(t *testing.T) {
 	w := newWorld(t, 1, 2, 3)
 	w.create(2, 1, 2, 3)
@@ -44,13 +65,14 @@ func TestLeaderFindsOwnDamageWhenFollowerIsStuck(t *testing.T) {
 		w.now = w.now.Add(retryMax)
 		w.replayAll()
 	}
-	require.EqualValues(t, -1, w.head().Member(1).Cert, "node 1 is known to be damaged")
-	require.Equal(t, int32(2), w.head().Leader)
+	require.Equal(t, []partition.DamagedRange{{From: 0, End: 1, Blocker: partition.RepairPending}}, a.m.DamagedRanges(a.part().log))
+	a.repairRanges()
+	require.Equal(t, int32(1), w.head().Leader)
 	for range 60 {
-		a.round(2)
-		c.round(2)
+		b.round(1)
+		c.round(1)
 		w.now = w.now.Add(retryMax)
-		b.tick()
+		a.tick()
 		w.replayAll()
 	}
 	_, lb := lines(t, b.part().log)
@@ -61,31 +83,33 @@ func TestLeaderFindsOwnDamageWhenFollowerIsStuck(t *testing.T) {
 	require.ElementsMatch(t, []int32{1, 2, 3}, w.head().ISR)
 }
 
-// TestLastDamagedReplicaLeadsWithItsSoundPart: nobody else has anything, so that the wait for all replicas would have
-// no end. The bytes stay until then, and the election counts as unsafe.
-func TestLastDamagedReplicaLeadsWithItsSoundPart(t *testing.T) {
+func TestOnlyReplicaLosesOnlyTheDamagedBatch(t *testing.T) {
 	w := newWorld(t, 1)
-	id := w.create(1, 1)
+	w.create(1, 1)
 	w.replayAll()
 	a := w.nodes[1]
 	for i := range 5 {
 		a.produce(1, newBatch(i))
 	}
-	last := a.part().log.Size() - 10
-	flip(t, a, 0, last)
-	a.m.OnDamage(a.part().log, "a scrub found it")
-	a.heartbeat()
-	require.Equal(t, metadata.OfflineUnsafe, w.st.Image().Safety(w.head()))
-	require.EqualValues(t, 5, a.part().log.EndOffset(), "no record shows the damage yet: nothing goes")
+	flip(t, a, 0, 80)
+	w.enableGivingUp()
+	a.scrub()
+	a.repairRanges()
+	require.Equal(t, []metadata.LostRange{{From: 0, End: 1}}, w.head().Lost)
+	require.Empty(t, a.part().log.DamagedRanges())
+	require.ErrorIs(t, a.part().checkNotLost(logstore.AppendInfo{Base: 0, Last: 0}), record.ErrOutOfOrder)
+	require.NoError(t, a.part().checkNotLost(logstore.AppendInfo{Base: 1, Last: 1}))
+	require.EqualValues(t, 5, mustRespond(t, a.produce(1, newBatch(9))).BaseOffset)
+}
+
+func (w *world) enableGivingUp() {
+	w.do(&metadata.SetLevel{Level: metadata.RepairLevel})
 	w.replayAll()
-	reports := a.m.Reports([]record.PartitionID{id})
-	require.Len(t, reports, 1)
-	require.EqualValues(t, 4, reports[0].End)
-	r := w.do(&metadata.UnsafeElect{Elections: []metadata.UnsafeElection{{Partition: id, Epoch: w.head().LeaderEpoch, Leader: w.epoch(1),
-		Reports: []metadata.ReplicaReport{{Broker: w.epoch(1), LastEpoch: reports[0].LastEpoch, End: reports[0].End, HW: reports[0].HW}}}}})
-	require.NoError(t, r.Items[0])
-	w.replayAll()
-	require.NoError(t, mustRespond(t, a.produce(1, newBatch(9))).Err)
+}
+
+func (n *member) scrub() {
+	_, err := n.part().log.Scrub(logstore.ScrubOptions{Throttle: func(int) error { return nil }})
+	require.NoError(n.w.t, err)
 }
 
 // TestReportsDamageUntilRecordShowsIt and no longer: a replica that waits for a leader to repair it from would raise the
@@ -108,41 +132,28 @@ func TestReportsDamageUntilRecordShowsIt(t *testing.T) {
 	require.Equal(t, int32(-1), w.head().Leader, "it still waits for a leader")
 }
 
-// TestPartialBatchAtReadLimitIsSound: a follower that is more than one answer behind gets such reads, and a log
-// that is longer than one is read through in several.
-func TestPartialBatchAtReadLimitIsSound(t *testing.T) {
+func TestVerifiedReadEndsWithAWholeBatch(t *testing.T) {
 	w := newWorld(t, 1)
 	w.create(1, 1)
 	w.replayAll()
 	a := w.nodes[1]
+	var sizes []int64
 	for i := range 5 {
 		a.produce(1, newBatch(i))
+		sizes = append(sizes, a.part().log.Size())
 	}
-	p := a.part()
-	one, err := p.log.Read(0, 1, 1, true)
-	require.NoError(t, err)
-	release(one.Spans)
-	for cut := one.Bytes + 1; cut < p.log.Size(); cut++ {
-		info, err := p.log.Read(0, int32(cut), 5, true)
+	log := a.part().log
+	log.VerifyAllReads()
+	for limit := sizes[0]; limit < log.Size(); limit++ {
+		info, err := log.Read(0, int32(limit), 5, true)
 		require.NoError(t, err)
-		end, err := p.verifyBatches(0, info.Spans)
 		release(info.Spans)
-		require.NoError(t, err, "a read of %d bytes", cut)
-		require.Greater(t, end, int64(0))
+		whole, _ := slices.BinarySearch(sizes, limit+1)
+		require.Equal(t, []int64{int64(whole), sizes[whole-1]}, []int64{info.End, info.Bytes}, "a read of %d bytes", limit)
 	}
-	require.EqualValues(t, 5, p.validEnd())
-	flip(t, a, 0, one.Bytes+70)
-	info, err := p.log.Read(0, int32(p.log.Size())-1, 5, true)
-	require.NoError(t, err)
-	end, err := p.verifyBatches(0, info.Spans)
-	release(info.Spans)
-	require.ErrorIs(t, err, record.ErrCorruptBatch)
-	require.EqualValues(t, 1, end)
-	require.EqualValues(t, 1, p.validEnd())
 }
 
-// TestReportsSecondDamage: between the two it was filled again, and what the leader counted then
-// must not certify a log that is emptied once more.
+// TestReportsSecondDamage: what the leader has counted between the two must not certify the log after the second.
 func TestReportsSecondDamage(t *testing.T) {
 	w := newWorld(t, 1, 2)
 	w.create(1, 1, 2)
@@ -157,14 +168,6 @@ func TestReportsSecondDamage(t *testing.T) {
 	b.m.OnDamage(b.part().log, "a scrub found it")
 	b.heartbeat()
 	w.replayAll()
-	for range 60 {
-		if b.part().log.EndOffset() == 3 {
-			break
-		}
-		w.now = w.now.Add(retryMax)
-		b.round(1)
-	}
-	require.EqualValues(t, 3, b.part().log.EndOffset(), "filled again")
 	x := b.ask(1)
 	req := dialect.ReadFetch(x.req)
 	req.MaxWait = 0
@@ -180,6 +183,6 @@ func TestReportsSecondDamage(t *testing.T) {
 	require.Greater(t, w.head().Member(2).JoinPE, joined)
 	w.do(&metadata.Certify{Items: late})
 	b.replay(100)
-	require.EqualValues(t, 0, b.part().log.EndOffset())
+	require.EqualValues(t, 3, b.part().log.EndOffset())
 	require.EqualValues(t, -1, w.head().Member(2).Cert, "its leader spoke of the log before the second damage")
 }

@@ -183,7 +183,9 @@ func (n *member) open() error {
 	r := w.do(c)
 	n.be = r.Epoch
 	require.NoError(w.t, dir.Registered())
-	m, err := NewManager(w.options(n))
+	opt := w.options(n)
+	opt.FetchBatches = w.fetchBatches
+	m, err := NewManager(opt)
 	require.NoError(w.t, err)
 	m.launch = func(f *fetcher) { f.cancel = func() {} }
 	m.flushes.launch = func() {}
@@ -238,6 +240,9 @@ func (n *member) heartbeat() {
 	damaged, certify := news.Damaged, news.Certify
 	if len(damaged) > 0 && n.w.st.Image().BrokerEpoch(n.id) == n.be {
 		n.w.do(&metadata.ReplicaDamaged{Broker: metadata.BrokerEpoch{ID: n.id, Epoch: n.be}, Partitions: damaged})
+	}
+	if len(news.Lost) > 0 {
+		n.w.do(&metadata.GiveUpRanges{Broker: n.w.epoch(n.id), Items: news.Lost})
 	}
 	if len(certify) > 0 {
 		n.w.do(&metadata.Certify{Items: certify})

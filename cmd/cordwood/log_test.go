@@ -279,6 +279,20 @@ func TestLogDumpStopsAtTheFirstBadByte(t *testing.T) {
 	require.Contains(t, errOut, fmt.Sprintf("byte %d is the first bad one", 2*len(b)/3))
 }
 
+func TestLogDumpReadsPastDamage(t *testing.T) {
+	_, files := segments(t)
+	_, intact, _ := command(t, "log", "dump", files[0])
+	b, err := os.ReadFile(files[0])
+	require.NoError(t, err)
+	clear(b[:40])
+	require.NoError(t, os.WriteFile(files[0], b, 0o644))
+	code, out, errOut := command(t, "log", "dump", files[0])
+	require.Equal(t, cli.ExitOther, code)
+	_, afterFirst, _ := strings.Cut(intact, "\n")
+	require.Equal(t, afterFirst, out)
+	require.Contains(t, errOut, "byte 0 is the first bad one")
+}
+
 func TestLogCommandsNameMissingFiles(t *testing.T) {
 	empty := t.TempDir()
 	for _, args := range [][]string{

@@ -104,7 +104,7 @@ func (l *Leader) quorumOf(set []int32, f Facts) int64 {
 // positionOf returns a replica's match offset, or 0 if it has not fetched in this leader epoch.
 func (l *Leader) positionOf(id int32, f Facts) int64 {
 	if id == l.me {
-		return Position(l.rec, f)
+		return IntactPosition(l.rec, f)
 	}
 	if m := l.member(id); m != nil && m.brokerEpoch != 0 {
 		return m.off

@@ -57,3 +57,11 @@ func (e *BatchError) Error() string { return fmt.Sprintf("%v: %s", e.Err, e.Mess
 
 // Unwrap returns the sentinel.
 func (e *BatchError) Unwrap() error { return e.Err }
+
+// ErrDamagedRange fails only the call that needs some damaged batches, until they are repaired. It matches ErrDamaged.
+var ErrDamagedRange error = rangeError("records are damaged on disk and await their repair")
+
+type rangeError string
+
+func (e rangeError) Error() string        { return string(e) }
+func (e rangeError) Is(target error) bool { return target == ErrDamaged }

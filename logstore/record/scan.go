@@ -52,6 +52,34 @@ func (s *Scanner) Next() bool {
 	return true
 }
 
+// SkipDamage continues, after Next has failed, at the next batch with a valid checksum, and reports whether there is one. It is only for
+// inspection: that batch may be part of a record's value.
+func (s *Scanner) SkipDamage() bool {
+	const sector = 512
+	for s.end-s.next > HeaderSize {
+		if errors.Is(s.err, ErrCorruptBatch) || errors.Is(s.err, ErrShortBatch) {
+			s.next++
+		} else {
+			s.next = min(s.end, s.next+sector-s.next%sector)
+		}
+		s.err = nil
+		if head, err := s.read(HeaderSize); err == nil && !isPlausible(head) {
+			s.err = ErrCorruptBatch
+		} else if s.Next() {
+			s.next = s.Pos
+			return true
+		}
+	}
+	return false
+}
+
+// isPlausible rejects nearly all random bytes, whose length field could make a search read a whole segment.
+func isPlausible(head []byte) bool {
+	const knownAttributes = AttrCodecMask | AttrLogAppendTime | AttrTransactional | AttrControl | AttrDeleteHorizon
+	h, err := ParseHeader(head)
+	return err == nil && h.Attributes&^knownAttributes == 0 && h.Count >= 0 && h.Count-1 <= h.LastOffsetDelta
+}
+
 // Batch returns the whole current batch. It is valid until the next call of Next.
 func (s *Scanner) Batch() []byte { return s.batch }
 

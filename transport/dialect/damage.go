@@ -119,9 +119,9 @@ type ReplicaRange struct {
 type SetAsideFile struct {
 	Topic     string `json:"topic"`
 	Partition int32  `json:"partition"`
-	OffsetRange
-	Path  string `json:"path"`
-	Bytes int64  `json:"bytes"`
+	From      int64  `json:"from"` // its first offset
+	Path      string `json:"path"`
+	Bytes     int64  `json:"bytes"`
 }
 
 // Encode returns the body of the tagged field.

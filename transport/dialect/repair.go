@@ -35,8 +35,8 @@ func DecodeRepairRequest(b []byte) (q partition.RepairRequest, err error) {
 	return q, nil
 }
 
-// repairHeadBytes is the size of a response without its batches: the status and four offsets.
-const repairHeadBytes = 1 + 4*8
+// repairHeadBytes is the size of a response without its batches: the status, four offsets and an epoch.
+const repairHeadBytes = 1 + 4*8 + 4
 
 // EncodeRepairResponse returns the body of TagRepair in a response.
 func EncodeRepairResponse(r partition.RepairResponse) []byte {
@@ -44,6 +44,7 @@ func EncodeRepairResponse(r partition.RepairResponse) []byte {
 	for _, offset := range []int64{r.Next, r.Compacted.Cleaned, r.Compacted.Whole, r.Compacted.Gone} {
 		b = binary.BigEndian.AppendUint64(b, uint64(offset))
 	}
+	b = binary.BigEndian.AppendUint32(b, uint32(r.WholeEpoch))
 	return append(b, r.Batches...)
 }
 
@@ -61,6 +62,7 @@ func DecodeRepairResponse(b []byte) (r partition.RepairResponse, err error) {
 	for i, offset := range []*int64{&r.Next, &r.Compacted.Cleaned, &r.Compacted.Whole, &r.Compacted.Gone} {
 		*offset = int64(binary.BigEndian.Uint64(b[1+8*i:]))
 	}
+	r.WholeEpoch = int32(binary.BigEndian.Uint32(b[repairHeadBytes-4:]))
 	if len(batches) > 0 {
 		r.Batches = batches
 	}

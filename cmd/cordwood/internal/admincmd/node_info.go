@@ -168,7 +168,7 @@ func damageLines(d *client.DamageFacts) (lines []string) {
 
 func setAsideLines(d *client.DamageFacts) (lines []string) {
 	for _, f := range d.SetAside {
-		lines = append(lines, fmt.Sprintf("%s: %s, offsets %s", f.Path, client.Bytes(f.Bytes), offsetSpan(f.OffsetRange)))
+		lines = append(lines, fmt.Sprintf("%s: %s, from offset %d", f.Path, client.Bytes(f.Bytes), f.From))
 	}
 	if unlisted := d.SetAsideFiles - len(d.SetAside); unlisted > 0 {
 		lines = append(lines, fmt.Sprintf("%s not listed; %s in all", cli.Count(unlisted, "file"), client.Bytes(d.SetAsideBytes)))

@@ -2,6 +2,7 @@ package servercmd
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"path"
 	"path/filepath"
@@ -158,5 +159,5 @@ func dumpLog(ctx context.Context, a *cli.App, name string, records bool) error {
 			return err
 		}
 	}
-	return d.flush()
+	return errors.Join(d.flush(), d.damage)
 }

@@ -20,6 +20,7 @@ type dumper struct {
 	records bool
 	w       *bufio.Writer
 	reader  record.RecordReader
+	damage  error // the first that was skipped
 }
 
 func (d *dumper) flush() error {
@@ -29,7 +30,7 @@ func (d *dumper) flush() error {
 	return d.w.Flush()
 }
 
-// segment prints one segment up to its end or its first bad byte, which is an error that names it.
+// segment prints the intact batches of one segment.
 func (d *dumper) segment(ctx context.Context, disk vfs.FS, s segmentFile) (err error) {
 	f, err := disk.Open(s.path)
 	if err != nil {
@@ -43,24 +44,38 @@ func (d *dumper) segment(ctx context.Context, disk vfs.FS, s segmentFile) (err e
 	if d.w == nil {
 		d.w = bufio.NewWriterSize(d.Out, 64<<10)
 	}
-	scan := record.Scan(f, 0, size)
+	for scan := record.Scan(f, 0, size); ; {
+		if err := d.batches(ctx, s.path, scan); err != nil || scan.Err() == nil {
+			return err
+		}
+		zeros, err := scan.ZeroTail()
+		if err == nil && zeros {
+			d.Note("%s: %d bytes from byte %d on are zero: space that was never written", s.path, size-scan.Pos, scan.Pos)
+			return nil
+		}
+		if d.damage == nil {
+			d.damage = fmt.Errorf("%s: byte %d is the first bad one: %w", s.path, scan.Pos, scan.Err())
+		}
+		from := scan.Pos
+		if !scan.SkipDamage() {
+			d.Note("%s: skipped the damaged bytes from %d to the end", s.path, from)
+			return nil
+		}
+		d.Note("%s: skipped the damaged bytes from %d to the next valid checksum at %d", s.path, from, scan.Pos)
+	}
+}
+
+// batches prints batches until the scanner stops.
+func (d *dumper) batches(ctx context.Context, file string, scan *record.Scanner) error {
 	for scan.Next() {
 		if err := ctx.Err(); err != nil {
 			return errors.Join(d.flush(), err)
 		}
-		if err := d.batch(s.path, scan); err != nil {
-			return errors.Join(d.flush(), fmt.Errorf("%s: byte %d: %w", s.path, scan.Pos, err))
+		if err := d.batch(file, scan); err != nil {
+			return errors.Join(d.flush(), fmt.Errorf("%s: byte %d: %w", file, scan.Pos, err))
 		}
 	}
-	if err := d.flush(); err != nil || scan.Err() == nil {
-		return err
-	}
-	zeros, err := scan.ZeroTail()
-	if err == nil && zeros {
-		d.Note("%s: %d bytes from byte %d on are zero: space that was never written", s.path, size-scan.Pos, scan.Pos)
-		return nil
-	}
-	return errors.Join(fmt.Errorf("%s: byte %d is the first bad one: %w", s.path, scan.Pos, scan.Err()), err)
+	return d.flush()
 }
 
 // batch prints the scanner's batch.

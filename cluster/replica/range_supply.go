@@ -1,0 +1,49 @@
+package replica
+
+import (
+	"errors"
+
+	"cordwood/fsm/partition"
+	"cordwood/logstore"
+	"cordwood/logstore/record"
+)
+
+// SupplyBatches serves the repair of a damaged range, in any role and condition of this replica.
+func (m *Manager) SupplyBatches(q partition.RepairRequest) partition.RepairResponse {
+	p := m.find(q.ID)
+	if p == nil {
+		return partition.RepairResponse{Status: partition.CopyUnknown}
+	}
+	before := p.log.Compacted()
+	batches, err := p.log.Supply(logstore.BatchQuery{From: q.From, End: q.End, Epoch: q.Epoch, MaxBytes: q.MaxBytes})
+	start := p.log.StartOffset()
+	damage, damaged := errors.AsType[logstore.DamagedRange](err)
+	// A range that begins earlier may hide the batch, until its own repair has got that far.
+	provenDamaged := damaged && !damage.Unreadable && max(damage.From, start) == q.From
+	switch {
+	case err == nil:
+		return intactResponse(p.log, batches, before)
+	case provenDamaged:
+		return partition.RepairResponse{Status: partition.CopyDamaged, Next: damage.End}
+	case errors.Is(err, record.ErrOffsetOutOfRange) && q.From < start:
+		return partition.RepairResponse{Status: partition.CopyAbsent, Next: start}
+	case errors.Is(err, record.ErrOffsetOutOfRange):
+		return partition.RepairResponse{Status: partition.CopyAbsent, Next: q.End}
+	}
+	return partition.RepairResponse{Status: partition.CopyUnknown}
+}
+
+// intactResponse adds a compaction state that is true of the batches even if a pass ran during the read: they are cleaned at least as
+// far as before it, and lack at most what is removed after it.
+func intactResponse(log *logstore.Log, batches []byte, before record.Compacted) partition.RepairResponse {
+	after := log.Compacted()
+	if after.Gone != before.Gone || after.Whole < before.Whole {
+		return partition.RepairResponse{Status: partition.CopyUnknown}
+	}
+	after.Cleaned = min(before.Cleaned, after.Cleaned)
+	r := partition.RepairResponse{Status: partition.CopyIntact, Batches: batches, Compacted: after, WholeEpoch: record.NoEpoch}
+	if after.Whole <= log.EndOffset() {
+		r.WholeEpoch = partition.EpochBefore(after.Whole, log)
+	}
+	return r
+}

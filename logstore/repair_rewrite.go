@@ -1,0 +1,264 @@
+package logstore
+
+import (
+	"errors"
+	"fmt"
+	"io"
+	"io/fs"
+	"math"
+	"slices"
+
+	"cordwood/logstore/record"
+)
+
+// splice describes a new segment file: the bytes of an old one below keepBelow, then batches, then its bytes from keepFrom on.
+type splice struct {
+	base                int64
+	keepBelow, keepFrom int64
+	batches             []byte
+}
+
+// sealRange returns the segment of a range, after a roll if it was the active one. The caller holds maintenanceMu.
+func (l *Log) sealRange(d DamagedRange) (*view, int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if v := l.view.Load(); v.active().base == d.segment {
+		if err := l.roll(v.end); err != nil {
+			return nil, 0, err
+		}
+	}
+	v := l.view.Load()
+	return v, v.find(d.segment), nil
+}
+
+// rewriteRange writes a patch into a new segment file. Indexing that file finds whatever damage remains. The caller holds maintenanceMu.
+func (l *Log) rewriteRange(d DamagedRange, p *patch) error {
+	v, i, err := l.sealRange(d)
+	if err != nil {
+		return err
+	}
+	old := v.segs[i]
+	source, err := l.open(v, i)
+	if err != nil {
+		return err
+	}
+	defer source.release()
+	r := l.batches(v, i, source.f)
+	defer r.close()
+	plan := planSplice(r, d, p)
+	if err := l.prepareSplice(r, old, d, p, plan); err != nil {
+		return err
+	}
+	next := l.foundSegment(plan.base, plan.keepBelow+int64(len(plan.batches))+old.size-plan.keepFrom)
+	next.end = old.end
+	if err := l.writeSplice(source.f, old, next, plan); err != nil {
+		return errors.Join(wrapNoSpace(err), l.dir.fs.RemoveAll(next.file+repairedSuffix))
+	}
+	return l.installSplice(old, next, d)
+}
+
+// planSplice decides where a patch goes. r reads the damaged segment.
+func planSplice(r *batchReader, d DamagedRange, p *patch) splice {
+	plan := splice{base: d.segment, keepBelow: d.pos, keepFrom: d.limit, batches: p.batches}
+	if hidden, found := r.search(boundary{d.pos, p.end}); found && hidden.pos < d.limit && p.end < d.End {
+		plan.keepFrom = d.pos // the rest of the range may have the only copy of that batch
+	}
+	switch {
+	case d.pos == r.win.size && p.from == d.From || p.from < d.segment:
+		// Files are missing, and may be too large to join.
+		plan.base, plan.keepBelow = p.from, 0
+	case p.from > d.From:
+		// The front of the range is below the log start offset, so nobody supplies it. The batches before it are deleted too, and go with
+		// it: a replay would otherwise see transactions whose markers are missing.
+		plan.keepBelow = 0
+		plan.base = max(d.segment, p.end-math.MaxInt32)
+		plan.batches = append(record.NewFiller(plan.base, p.from-1, record.NoEpoch), p.batches...)
+	}
+	return plan
+}
+
+// prepareSplice saves what the new file must not lose, and records what a restart has to check.
+func (l *Log) prepareSplice(r *batchReader, old *segment, d DamagedRange, p *patch, plan splice) error {
+	if plan.base == old.base { // the copy accepts read errors only in known ranges
+		if _, err := r.skipDamage(func(*record.Header, int64) error { return nil }); err != nil {
+			return err
+		}
+	} else if old.aborted > 0 {
+		l.markStale(min(old.base, plan.base))
+	}
+	if p.lost {
+		if err := l.keepLostBytes(r.win.r, d); err != nil {
+			return err
+		}
+	}
+	if p.from > d.From {
+		if err := l.removeSnapshots(func(o int64) bool { return o < p.from }); err != nil {
+			return err
+		}
+	}
+	return l.storeDamage()
+}
+
+// writeSplice durably writes the file of next under its temporary name.
+func (l *Log) writeSplice(source io.ReaderAt, old, next *segment, plan splice) (err error) {
+	if next.size > math.MaxUint32 {
+		return fmt.Errorf("segment %s would grow beyond %d bytes", old.file, uint32(math.MaxUint32))
+	}
+	if err := l.checkSpaceFor(next.size); err != nil {
+		return err
+	}
+	name := next.file + repairedSuffix
+	f, err := l.dir.fs.Create(name)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	inRange := func(from, to int64) bool {
+		return slices.ContainsFunc(l.knownRanges(), func(d DamagedRange) bool { return d.version == old.version && d.pos < to && from < d.limit })
+	}
+	out := io.NewOffsetWriter(f, 0)
+	if err := copyReadable(out, source, 0, plan.keepBelow, inRange); err != nil {
+		return err
+	}
+	if _, err := out.Write(plan.batches); err != nil {
+		return err
+	}
+	if err := copyReadable(out, source, plan.keepFrom, old.size, inRange); err != nil {
+		return err
+	}
+	if err := syncFile(f); err != nil {
+		return l.dir.handleError(err)
+	}
+	if err := l.readBack(name, plan.keepBelow, plan.batches); err != nil {
+		return err
+	}
+	info, err := l.dir.fs.Stat(old.file)
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil
+	}
+	if err != nil {
+		return err
+	}
+	return l.dir.fs.Chtimes(name, info.ModTime())
+}
+
+// installSplice puts next in the place of old or, if it begins later, after it.
+func (l *Log) installSplice(old, next *segment, d DamagedRange) error {
+	segs := []*segment{next}
+	switch {
+	case next.base == old.base:
+		next.aborted, next.txnIndexCRC = old.aborted, old.txnIndexCRC
+	case next.base > old.base:
+		front := *old
+		front.end = next.base
+		segs = []*segment{&front, next}
+	}
+	x, err := l.indexFile(next, next.file+repairedSuffix)
+	if err != nil {
+		return err
+	}
+	// Readers and recovery rebuild missing indexes, so none of the old file can be taken for the new one's.
+	for _, suffix := range []string{indexSuffix, timeSuffix} {
+		if err := l.dir.fs.RemoveAll(next.sibling(suffix)); err != nil {
+			return l.dir.handleError(err)
+		}
+	}
+	err = l.replaceSegment(old, segs, d, func() error { return l.dir.fs.Rename(next.file+repairedSuffix, next.file) })
+	if err == nil {
+		err = syncDir(l.dir.fs, l.path)
+	}
+	if err != nil {
+		return l.dir.handleError(err)
+	}
+	if next.base < old.base {
+		if err := l.deleteSegment(old); err != nil {
+			return err
+		}
+	}
+	return l.writeIndexes(next, x)
+}
+
+// replaceSegment publishes segs in the place of a sealed segment whose range d is repaired, if commit succeeds.
+func (l *Log) replaceSegment(old *segment, segs []*segment, d DamagedRange, commit func() error) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.rewrites.Add(1) // readers with the old view must retry
+	if err := commit(); err != nil {
+		l.publish(func(v *view) { v.rewrites = l.rewrites.Load() })
+		return err
+	}
+	if segs[0].version != old.version {
+		l.dir.handles.drop(old.key())
+		l.dir.handles.drop(old.indexKey())
+		l.dir.handles.drop(old.timeKey())
+	}
+	l.publish(func(v *view) {
+		i := v.find(old.base)
+		v.segs = slices.Concat(v.segs[:i], segs, v.segs[i+1:])
+		v.sealed -= old.size
+		for _, s := range segs {
+			v.sealed += s.size
+		}
+		v.rewrites = l.rewrites.Load()
+	})
+	l.updateDamage(func(damage *logDamage) {
+		damage.ranges = slices.DeleteFunc(damage.ranges, func(r DamagedRange) bool { return r.version == d.version && r.before() == d.before() })
+	})
+	return nil
+}
+
+// reindexRepaired rebuilds the indexes of a segment whose range was overwritten, and only then forgets the range.
+func (l *Log) reindexRepaired(d DamagedRange) error {
+	v, i, err := l.sealRange(d)
+	if err != nil {
+		return err
+	}
+	next := *v.segs[i]
+	if err := l.rebuildIndexes(&next); err != nil {
+		return err
+	}
+	return l.replaceSegment(v.segs[i], []*segment{&next}, d, func() error { return nil })
+}
+
+// checkSpaceFor returns record.ErrDirFull if a new file would take the space that other writers need.
+func (l *Log) checkSpaceFor(size int64) error {
+	if free, _, err := l.dir.fs.Usage(l.path); err == nil && free < size+fullMargin {
+		return fmt.Errorf("%w: %d bytes are free, the repair needs %d", record.ErrDirFull, free, size+fullMargin)
+	}
+	return nil
+}
+
+// copyReadable copies the bytes [from, to) of a file. Sectors that cannot be read become zeros where mayLose allows it.
+func copyReadable(out io.Writer, source io.ReaderAt, from, to int64, mayLose func(from, to int64) bool) error {
+	buf := getBuf(chunkSize)
+	defer putBuf(buf)
+	for from < to {
+		chunk := (*buf)[:min(to-from, chunkSize)]
+		if readFull(source, chunk, from) != nil {
+			if err := readSectors(source, chunk, from, mayLose); err != nil {
+				return err
+			}
+		}
+		if _, err := out.Write(chunk); err != nil {
+			return err
+		}
+		from += int64(len(chunk))
+	}
+	return nil
+}
+
+func readSectors(source io.ReaderAt, b []byte, pos int64, mayLose func(from, to int64) bool) error {
+	clear(b)
+	for len(b) > 0 {
+		n := min(sectorSize-pos%sectorSize, int64(len(b)))
+		err := readFull(source, b[:n], pos)
+		if err != nil && !(isDamage(err) && mayLose(pos, pos+n)) {
+			return err
+		}
+		b = b[n:]
+		pos += n
+	}
+	return nil
+}
+
+func anySector(_, _ int64) bool { return true }

@@ -1,0 +1,113 @@
+package logstore
+
+import (
+	"errors"
+	"io"
+	"io/fs"
+	"path"
+	"slices"
+
+	"cordwood/logstore/record"
+)
+
+// lostDir holds the damaged bytes of the ranges that were given up. No replica replaces them, so only retention deletes it.
+var lostDir = asideDir{name: asidePrefix + "lost", lossEpoch: -1}
+
+// SetAsideFile is a file of batches that was taken out of a log.
+type SetAsideFile struct {
+	Path      string
+	Base, End int64 // offsets; End is an upper bound, or NoOffset
+	Bytes     int64
+}
+
+// SetAsideFiles lists the files that were taken out of the log.
+func (l *Log) SetAsideFiles() (files []SetAsideFile, err error) {
+	for _, d := range l.asideDirs() {
+		entries, err := l.dir.fs.ReadDir(l.file(d.name))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) { // an operator may delete it
+			return nil, err
+		}
+		first := len(files)
+		for _, e := range entries {
+			base, ok := parseSegmentName(e.Name(), logSuffix)
+			if !ok {
+				continue
+			}
+			info, err := e.Info()
+			if err != nil {
+				return nil, err
+			}
+			if len(files) > first {
+				files[len(files)-1].End = base
+			}
+			files = append(files, SetAsideFile{path.Join(l.file(d.name), e.Name()), base, record.NoOffset, info.Size()})
+		}
+	}
+	return files, nil
+}
+
+// keepLostBytes durably copies the bytes of a range into lostDir, unless an earlier call has. The caller holds maintenanceMu.
+func (l *Log) keepLostBytes(source io.ReaderAt, d DamagedRange) error {
+	target := segmentPath(l.file(lostDir.name), d.From, logSuffix)
+	if _, err := l.dir.fs.Stat(target); err == nil || d.pos == d.limit {
+		return nil
+	}
+	if err := l.checkSpaceFor(d.limit - d.pos); err != nil {
+		return err
+	}
+	if err := mkdirDurable(l.dir.fs, path.Dir(target)); err != nil {
+		return l.dir.handleError(err)
+	}
+	if dirs := l.asideDirs(); !slices.Contains(dirs, lostDir) {
+		l.setAsideDirs(append(slices.Clone(dirs), lostDir))
+	}
+	err := l.copyRange(source, d.pos, d.limit, target+tmpSuffix)
+	if err == nil {
+		err = l.dir.fs.Rename(target+tmpSuffix, target)
+	}
+	if err == nil {
+		err = syncDir(l.dir.fs, path.Dir(target))
+	}
+	return l.dir.handleError(err)
+}
+
+// copyRange copies the bytes [from, to) into a new file, and syncs it. Sectors that the disk cannot read become zeros.
+func (l *Log) copyRange(source io.ReaderAt, from, to int64, target string) (err error) {
+	f, err := l.dir.fs.Create(target)
+	if err != nil {
+		return err
+	}
+	defer func() { err = errors.Join(err, f.Close()) }()
+	if err := copyReadable(io.NewOffsetWriter(f, 0), source, from, to, anySector); err != nil {
+		return err
+	}
+	return syncFile(f)
+}
+
+// ExpireSetAside deletes the directories that were set aside longer than retention.ms ago.
+func (l *Log) ExpireSetAside() error {
+	limit, now := l.config.Load().retention().ms, l.dir.expiryTime()
+	if limit < 0 || now.Equal(notChecked) {
+		return nil
+	}
+	l.maintenanceMu.Lock()
+	defer l.maintenanceMu.Unlock()
+	if err := l.writable(); err != nil {
+		return err
+	}
+	for _, d := range l.asideDirs() {
+		info, err := l.dir.fs.Stat(l.file(d.name))
+		if err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return err
+		}
+		if err == nil && now.Sub(info.ModTime()).Milliseconds() <= limit {
+			continue
+		}
+		if err := l.dir.fs.RemoveAll(l.file(d.name)); err != nil {
+			return l.wrapErr("delete the set-aside files of", err)
+		}
+		l.dir.logger.Info("retention deletes set-aside segments", "dir", l.file(d.name))
+		l.setAsideDirs(slices.DeleteFunc(slices.Clone(l.asideDirs()), func(other asideDir) bool { return other == d }))
+	}
+	return nil
+}
