@@ -231,8 +231,8 @@ func (w *World) completeProduce(s *sent, a partition.ProduceResult) {
 	case errors.Is(a.Err, metadata.ErrReadOnly):
 		w.count("read-only")
 	case s.idem && errors.Is(a.Err, record.ErrOutOfOrder):
-		if w.shadow.losses == c.losses {
-			w.fail("out of order without an unsafe election: %v; batch %v, sequence %d", a.Err, s.names, c.seq)
+		if w.shadow.losses == c.losses && len(w.head().Lost) == 0 {
+			w.fail("out of order without a reported loss: %v; batch %v, sequence %d", a.Err, s.names, c.seq)
 		}
 		c.epoch++
 		c.seq, c.names, c.losses = 0, nil, w.shadow.losses

@@ -83,6 +83,7 @@ func (w *World) runHealthy(dead []int32) {
 			n.flush()
 		}
 		n.download()
+		n.repair()
 		n.tick()
 		n.work()
 		w.check()
@@ -143,7 +144,7 @@ func (w *World) healed() bool {
 			continue
 		}
 		q := n.replica()
-		if q == nil || q.Record() != p || !slices.Contains(p.ISR, id) ||
+		if q == nil || len(q.Log().DamagedRanges()) > 0 || q.Record() != p || !slices.Contains(p.ISR, id) ||
 			q.Log().EndOffset() != l.EndOffset() || q.Log().HighWatermark() != l.EndOffset() {
 			return false
 		}
@@ -154,23 +155,15 @@ func (w *World) healed() bool {
 	return true
 }
 
-// scrubbed reads every log where bits may rot, and reports damage as any reader would. It returns false if it found some.
+// scrubbed scrubs every log where bits may rot. It returns false if some log awaits a repair.
 func (w *World) scrubbed() bool {
-	whole := true
+	intact := true
 	for _, n := range w.nodes {
-		p := n.replica()
-		if p == nil || !w.Profile.rots() {
-			continue
-		}
-		if _, err := read(p.Log(), p.Log().StartOffset(), p.Log().EndOffset()); err != nil {
-			w.note("node %d: the scrub finds %v", n.id, err)
-			w.count("found by scrub")
-			n.m.OnDamage(p.Log(), err.Error())
-			n.sendSessionUpdates()
-			whole = false
+		if w.Profile.rots() && !n.scrub() {
+			intact = false
 		}
 	}
-	return whole
+	return intact
 }
 
 // compare checks I4 at the end, and that no acknowledged record is lost.
@@ -192,7 +185,7 @@ func (w *World) compare() {
 		if err != nil {
 			w.fail("node %d cannot read its log: %v", id, err)
 		}
-		if !slices.Equal(have, want[from-start:]) {
+		if !slices.Equal(w.withoutGivenUp(have, from), w.withoutGivenUp(want, start)[from-start:]) {
 			w.fail("I4: node %d has %v, leader %d has %v", id, have, p.Leader, want[from-start:])
 		}
 	}
@@ -207,7 +200,7 @@ func (w *World) compare() {
 		seen[e.name] = true
 	}
 	for off, name := range w.shadow.acked {
-		if off >= start && (off >= start+int64(len(want)) || want[off-start].name != name) {
+		if off >= start && !w.givenUp(off, l.EpochAt(off)) && (off >= start+int64(len(want)) || want[off-start].name != name) {
 			w.fail("acknowledged record %d at %d is lost", name, off)
 		}
 	}

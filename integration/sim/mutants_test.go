@@ -38,7 +38,7 @@ const atLeast, atLeastRandom = 212, 42
 // countsAsRandom reports whether a mutant counts towards atLeastRandom.
 func countsAsRandom(name string) bool {
 	return !listed(slices.Concat(mutant.Transactions, mutant.FollowerReads, mutant.Imports,
-		mutant.Placement, mutant.Clocks, mutant.Reachability, mutant.Streams, mutant.Tiering, mutant.Shares), name)
+		mutant.Placement, mutant.Clocks, mutant.Reachability, mutant.Streams, mutant.Tiering, mutant.Shares, mutant.Repairs), name)
 }
 
 // The parts of the budget that the rounds before the last one get: one in so many.

@@ -205,7 +205,7 @@ func (n *node) begin(s *starting) {
 // newSteps returns the process's replicas, which run by steps.
 func (n *node) newSteps(dir *logstore.Dir) (*replica.Steps, error) {
 	opt := replica.Options{NodeID: n.id, Dir: dir, Controller: noController{}, Dial: noDial, Config: n.w.logConfig, Now: n.w.clock,
-		FollowerReads: n.w.Profile.followerReads && !n.leaderReadsOnly}
+		FollowerReads: n.w.Profile.followerReads && !n.leaderReadsOnly, FetchBatches: n.fetchBatches}
 	if n.w.Profile.tiered {
 		opt.RemoteSnapshot = n.w.remoteSnapshot
 	}
@@ -318,6 +318,9 @@ func (n *node) sendSessionUpdates() {
 		n.seen.empty = true
 		w.note("node %d reports damage", n.id)
 		w.apply(&metadata.ReplicaDamaged{Broker: n.epoch(), Partitions: updates.Damaged})
+	}
+	if len(updates.Lost) > 0 {
+		w.apply(&metadata.GiveUpRanges{Broker: n.epoch(), Items: updates.Lost})
 	}
 	if n.slow && !w.healing {
 		w.count("heartbeat timed out")

@@ -2,6 +2,7 @@ package sim
 
 import (
 	"math/rand/v2"
+	"slices"
 	"time"
 
 	"cordwood/fsm/metadata"
@@ -169,13 +170,13 @@ func Profiles() []Profile {
 			Expect:  []string{"kill", "killed at start", "clean stop", "restart process-crash", "acked"}},
 		{Name: "disks", Nodes: 3, Replicas: 3, Steps: 700,
 			// Bit rot at the tail plus a power cut looks exactly like a torn write.
-			Weights: mix(map[Action]int{Power: 0, Rot: 8, Fail: 8, Full: 6, Checkpoint: 20, Flush: 60}),
+			Weights: mix(map[Action]int{Power: 0, Rot: 8, repairRanges: 30, Fail: 8, Full: 6, Checkpoint: 20, Flush: 60}),
 			Expect:  []string{"rot", "directory offline", "disk full", "damage reported", "acked"}},
 		transactionsProfile(),
 		importProfile(),
 		unreachableProfile(),
 		tieringProfile(),
-	}, followerReadProfiles()...)
+	}, slices.Concat(followerReadProfiles(), repairProfiles())...)
 }
 
 // Swarm draws a profile in which a random part of all actions may happen.

@@ -12,24 +12,18 @@ import (
 	"cordwood/logstore/vfs"
 )
 
-// TestS33_RepairsBitRotFromOtherReplicas: on the leader, and then on its successor at another place.
+// TestS33_RepairsBitRotFromOtherReplicas: the leader keeps its role and its certification.
 func TestS33_RepairsBitRotFromOtherReplicas(t *testing.T) {
 	byBoth(t, Setup{}, func(t *testing.T, w *World) {
 		x := committed(t, w, 4)
+		before := w.head()
 		for _, rot := range []int64{1, 3} {
-			leader := w.head().Leader
-			w.flip(leader, rot)
-			w.scrub(leader)
-			require.NotEqual(t, leader, w.head().Leader)
-			require.EqualValues(t, -1, w.head().Member(leader).Cert)
-			require.NotContains(t, w.head().ISR, leader)
+			w.flip(A, rot)
+			w.scrub(A)
 			w.runQuietly()
-			require.NotContains(t, []int32{metadata.NoNode, leader}, w.head().Leader)
-			require.Equal(t, namesOf(x...), reads(t, w, w.head().Leader))
-			require.Equal(t, namesOf(x...), w.names(leader))
-			require.True(t, w.trusted(leader))
+			require.Equal(t, namesOf(x...), reads(t, w, A))
 		}
-		noLoss(t, w)
+		require.Same(t, before, w.head())
 	})
 }
 
@@ -146,14 +140,8 @@ func (w *World) onSegment(id int32, do func(f vfs.File) error) {
 	}
 }
 
-// scrub reads a node's whole log and reports damage.
 func (w *World) scrub(id int32) {
-	n := w.node(id)
-	l := n.replica().Log()
-	if _, err := read(l, l.StartOffset(), l.EndOffset()); err != nil {
-		n.m.OnDamage(l, err.Error())
-		n.sendSessionUpdates()
-	}
+	w.node(id).scrub()
 	w.check()
 }
 

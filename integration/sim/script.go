@@ -64,6 +64,9 @@ func NewScripted(s Setup) *World {
 func (w *World) runQuietly() {
 	for range 4 {
 		w.runController()
+		for _, id := range w.running() {
+			w.node(id).repair()
+		}
 		w.sync(w.running()...)
 		w.pass(time.Second)
 	}

@@ -115,6 +115,12 @@ func (w *World) step(a Action) {
 		w.newTerm()
 	case Rot:
 		n.rot()
+	case scrubLog:
+		n.scrub()
+	case repairRanges:
+		n.repair()
+	case rotAndRepair:
+		n.rotAndRepair()
 	case Fail:
 		if n.up() {
 			op := pick(w.rng, vfs.OpSync, vfs.OpWrite, vfs.OpSyncDir)

@@ -154,6 +154,9 @@ func (w *World) apply(cmd metadata.Command) metadata.Result {
 		w.term.duties.Note(d)
 	}
 	for _, e := range d.Events {
+		if e.Range != nil {
+			w.checkGivenUp(e.Range)
+		}
 		if e.Unsafe != nil {
 			w.unsafeElected(e.Unsafe)
 		}
