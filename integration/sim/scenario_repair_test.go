@@ -66,8 +66,7 @@ func TestS33d_GivesUpOnlyWhatNoReplicaHas(t *testing.T) {
 		w.attemptRepairs(A, B, C)
 		w.runQuietly()
 		require.Equal(t, []metadata.LostRange{{From: 1, End: 2}}, w.head().Lost)
-		want := namesOf(x...)
-		want[1] = -1
+		want := slices.Delete(namesOf(x...), 1, 2)
 		for _, id := range []int32{A, B, C} {
 			require.Equal(t, want, w.names(id))
 		}
@@ -118,7 +117,7 @@ func TestS33g_LeaderWithTheOnlyCopyOfAnUncommittedBatchStepsDown(t *testing.T) {
 		w.runQuietly()
 		require.True(t, uncommitted.refused())
 		require.Empty(t, w.head().Lost)
-		require.Equal(t, namesOf(x...), slices.DeleteFunc(w.names(A), func(name int) bool { return name < 0 }))
+		require.Equal(t, namesOf(x...), w.names(A))
 		noLoss(t, w)
 	})
 }

@@ -15,7 +15,7 @@ var (
 		ID: record.PartitionID{Topic: record.TopicID{0xab}, Partition: 1}, From: 2, End: 3, Epoch: 4, MaxBytes: 5,
 	}
 	sampleRepairResponse = partition.RepairResponse{
-		Status: partition.CopyIntact, Next: 2, Compacted: record.Compacted{Cleaned: 3, Whole: 4, Gone: 5}, Batches: []byte{0xcd},
+		Status: partition.CopyIntact, Next: 2, Compacted: record.Compacted{Cleaned: 3, Whole: 4, Gone: 5}, WholeEpoch: 6, Batches: []byte{0xcd},
 	}
 )
 
@@ -24,7 +24,8 @@ func TestRepairFieldKeepsItsFormat(t *testing.T) {
 	request, response := EncodeRepairRequest(sampleRepairRequest), EncodeRepairResponse(sampleRepairResponse)
 	require.Equal(t, "ab000000000000000000000000000000"+"00000001"+"0000000000000002"+"0000000000000003"+"00000004"+"00000005",
 		hex.EncodeToString(request))
-	require.Equal(t, "01"+"0000000000000002"+"0000000000000003"+"0000000000000004"+"0000000000000005"+"cd", hex.EncodeToString(response))
+	require.Equal(t, "01"+"0000000000000002"+"0000000000000003"+"0000000000000004"+"0000000000000005"+"00000006"+"cd",
+		hex.EncodeToString(response))
 	q, err := DecodeRepairRequest(request)
 	require.NoError(t, err)
 	require.Equal(t, sampleRepairRequest, q)

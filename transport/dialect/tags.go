@@ -249,7 +249,8 @@ var fields = []privateField{
 	{TagRepair, "OffsetForLeaderEpoch", "both", "",
 		"between nodes, without topics; request: topic id, partition int32, first and end offset int64 each, their leader epoch int32, " +
 			"maximum bytes int32; response: status int8 (0 unknown, 1 intact, 2 damaged, 3 absent), the end of the offsets without an " +
-			"intact copy int64, how far the log is cleaned, is complete and lacks tombstones int64 each, then the batches"},
+			"intact copy int64, how far the log is cleaned, is complete and lacks tombstones int64 each, the leader epoch " +
+			"before the second of these int32, then the batches"},
 }
 
 const forced = "1: accept the quorum rule with two replicas"
