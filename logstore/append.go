@@ -331,6 +331,7 @@ func (l *Log) publishBatch(h *record.Header, b []byte) error {
 	next.size += h.Size()
 	next.end = h.EndOffset()
 	l.storeView(&next)
+	l.checkpointProducers(boundary{next.size, next.end})
 	if newDeadline {
 		l.reschedule()
 	}

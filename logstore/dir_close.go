@@ -59,32 +59,34 @@ func (d *Dir) finalize(ctx context.Context) (session, error) {
 		if err := ctx.Err(); err != nil {
 			return s, err
 		}
-		end, size, epochs, err := l.finalize()
+		entry, err := l.finalize()
 		if errors.Is(err, record.ErrClosed) {
 			continue
 		}
 		if err != nil {
 			return s, err
 		}
-		s.Logs = append(s.Logs, sessionLog{
-			Topic: l.tp.topic, TopicID: l.id.Topic, Partition: l.id.Partition, End: end, Size: size, Epochs: epochs,
-		})
+		s.Logs = append(s.Logs, entry)
 	}
 	return s, nil
 }
 
 // finalize stops appends, writes the indexes and producer snapshot, and flushes.
-func (l *Log) finalize() (end, size int64, epochs string, err error) {
+func (l *Log) finalize() (entry sessionLog, err error) {
 	l.maintenanceMu.Lock()
 	defer l.maintenanceMu.Unlock()
 	l.mu.Lock()
 	if err := l.usable(); err != nil {
 		l.mu.Unlock()
-		return 0, 0, "", err
+		return entry, err
 	}
 	l.finalized.Store(true)
 	v := l.view.Load()
 	l.idx.addTime()
+	entry = sessionLog{Topic: l.tp.topic, TopicID: l.id.Topic, Partition: l.id.Partition, End: v.end, Size: v.sealed + v.size}
+	if known := l.indexesOf(v, len(v.segs)-1); len(known.index) > 0 {
+		entry.Indexes = indexesChecksum(encodeIndex(l.idx.index), encodeTimeIndex(l.idx.times))
+	}
 	err = l.writeIndexes(v.active(), &l.idx)
 	if err == nil {
 		err = l.repairTxnIndex()
@@ -97,12 +99,13 @@ func (l *Log) finalize() (end, size int64, epochs string, err error) {
 	}
 	l.mu.Unlock()
 	if err != nil {
-		return 0, 0, "", err
+		return entry, err
 	}
 	if _, err := l.flush(false); err != nil {
-		return 0, 0, "", err
+		return entry, err
 	}
-	return v.end, v.sealed + v.size, checksum(encodeEpochs(*l.epochs.Load())), nil
+	entry.Epochs = checksum(encodeEpochs(*l.epochs.Load()))
+	return entry, nil
 }
 
 func (l *Log) closeFiles() {

@@ -49,6 +49,8 @@ type Found struct {
 	// epochsLost means that the epoch file is unreadable: the epochs come from all batches of the log.
 	epochsLost bool
 
+	shutdownIndexes string // see indexesChecksum
+
 	// See inspect_damage.go.
 	shutdownEnd int64   // log end offset of the clean shutdown record; NoOffset if the files do not have its size
 	suspects    []int64 // base offsets of the segments with damaged ranges
@@ -109,6 +111,7 @@ func (d *Dir) inspect(name string, tp topicPartition, shutdown *sessionLog) (*Fo
 		}
 	}
 	f.clean = true
+	f.shutdownIndexes = shutdown.Indexes
 	f.stopPos = f.segs[len(f.segs)-1].size
 	return f, nil
 }

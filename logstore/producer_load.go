@@ -20,7 +20,7 @@ func (l *Log) loadProducers(segs []*segment, size, end int64, rebuild int) (comp
 	if rebuild < len(segs) {
 		below = min(end, segs[rebuild].base)
 	}
-	state, from, err := l.newestSnapshot(segs[0].base, below)
+	state, from, err := l.newestProducerState(segs[0].base, below)
 	if err != nil {
 		return false, err
 	}
@@ -99,6 +99,10 @@ func (l *Log) replaySegments(
 			return nil, nil, err
 		}
 		r := l.newBatchReader(s, file, n, next)
+		if s.active != nil { // then the caller holds mu, and has indexed it
+			r.index = func() []indexEntry { return l.idx.index }
+			r.skipToIndexed(from)
+		}
 		var ranges []DamagedRange
 		aborted[i], ranges, err = l.replayBatches(state, r, from)
 		r.close()

@@ -142,7 +142,7 @@ func (l *Log) openFound(f *Found, plan RecoveryPlan) (err error) {
 			return err
 		}
 	}
-	if err := l.reopenActive(segs, start, size, end, rebuild); err != nil {
+	if err := l.reopenActive(segs, start, size, end, rebuild, l.indexesAtShutdown(f, segs[len(segs)-1], suspects)); err != nil {
 		return err
 	}
 	l.hw.Store(min(max(hw, start), end))
@@ -397,47 +397,6 @@ func (l *Log) indexFile(s *segment, name string) (*indexer, error) {
 	x.addTime()
 	s.maxTS, s.exactTS = x.maxTS, true
 	return &x, nil
-}
-
-// reopenActive computes the state of the append path from the segments. The last of them is open, size bytes long and
-// ends at end. It rebuilds the transaction indexes of segments from rebuild on. The caller holds mu, or the log is not
-// open yet.
-func (l *Log) reopenActive(segs []*segment, start, size, end int64, rebuild int) error {
-	s := segs[len(segs)-1]
-	l.resetActive(s)
-	var recent []batchPos
-	r := l.newBatchReader(s, s.active.f, size, end)
-	defer r.close()
-	err := l.idx.addAll(r, func(h *record.Header, pos int64) {
-		if pos == 0 {
-			l.firstTS = h.MaxTimestamp
-		}
-		if len(recent) == batchesRecent {
-			recent = append(recent[:0], recent[batchesRecent/2:]...)
-		}
-		recent = append(recent, batchPos{h.BaseOffset, pos})
-	})
-	if err != nil {
-		return fmt.Errorf("index segment %s: %w", s.file, err)
-	}
-	if l.checkIndexed(s) != nil {
-		recent = nil // it must have every batch from its first on
-	}
-	if info, err := l.dir.fs.Stat(s.file); err == nil {
-		l.firstAppendAt = info.ModTime()
-	}
-	if _, err := l.loadProducers(segs, size, end, rebuild); err != nil {
-		return err
-	}
-	l.producers.forgetDeleted(start)
-	l.countProducers()
-	v := &view{segs: segs, start: start, end: end, size: size, index: l.idx.index, times: l.idx.times, recent: recent,
-		txns: l.transactions(), rewrites: l.rewrites.Load()}
-	for _, s := range segs[:len(segs)-1] {
-		v.sealed += s.size
-	}
-	l.storeView(v)
-	return nil
 }
 
 // release closes the active file without flushing.

@@ -39,6 +39,7 @@ func (l *Log) roll(base int64) error {
 		panic("logstore: a second handle of the active segment " + old.file)
 	}
 	l.resetActive(next)
+	l.producerCheckpoints = nil
 	l.publish(func(v *view) {
 		segs := make([]*segment, len(v.segs), len(v.segs)+1)
 		copy(segs, v.segs)

@@ -191,7 +191,7 @@ func (l *Log) truncateTo(v *view, i int, pos, at int64) error {
 	if l.txnIndexStale {
 		rebuild = i
 	}
-	if err := l.reopenActive(segs, v.start, pos, at, rebuild); err != nil {
+	if err := l.reopenActive(segs, v.start, pos, at, rebuild, l.indexesOf(v, i)); err != nil {
 		return l.dir.markOffline(err)
 	}
 	if err := l.truncateEpochs(at); err != nil {
@@ -397,7 +397,8 @@ func (l *Log) truncateFully(base int64) error {
 	if err != nil {
 		return l.wrapErr("empty", l.dir.markOffline(err))
 	}
-	if err := l.reopenActive([]*segment{next}, l.state.Load().start, 0, base, 1); err != nil {
+	l.producerCheckpoints = nil
+	if err := l.reopenActive([]*segment{next}, l.state.Load().start, 0, base, 1, knownIndexes{}); err != nil {
 		return l.wrapErr("empty", l.dir.markOffline(err))
 	}
 	err = l.writeEpochs(nil, true)
