@@ -71,7 +71,7 @@ func (r *runner) plan(topics []history.Topic, began time.Time) (*nemesis.Site, *
 }
 
 // faultStartTimeout bounds the start of one fault, because active faults last until it has started.
-const faultStartTimeout = 20 * time.Second
+const faultStartTimeout = 30 * time.Second
 
 // skippedFaults lists the requested faults that are impossible here, by the reason.
 func (r *runner) skippedFaults(s *nemesis.Schedule) []string {

@@ -46,7 +46,8 @@ type logLine struct {
 	Topic     string    `json:"topic"`
 	Partition int32     `json:"partition"`
 	From      int64     `json:"mayBeGoneFrom"`
-	First     int64     `json:"firstOffset"` // in place of From, if the leader aborted an orphaned transaction
+	End       int64     `json:"mayBeGoneBelow"` // only if a damaged range was given up
+	First     int64     `json:"firstOffset"`    // in place of From, if the leader aborted an orphaned transaction
 }
 
 const (
@@ -87,7 +88,8 @@ func (r *Remains) parseLog(log io.Reader, h *history.Header) error {
 		if l.Forgotten > 0 {
 			r.Events[Forgot]++
 		}
-		if l.Kind != lossKind {
+		givenUp := l.End > 0 // excuses nothing, because faults leave an intact copy of every batch
+		if l.Kind != lossKind || givenUp {
 			continue
 		}
 		l.From = max(l.From, l.First)

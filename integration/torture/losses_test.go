@@ -41,3 +41,10 @@ func TestLossOfAbortedOrphanStartsAtItsFirstOffset(t *testing.T) {
 	require.NoError(t, r.parseLog(strings.NewReader(`{"kind":"DataLossPossible","topic":"t","firstOffset":81}`), h))
 	require.Equal(t, []history.Loss{{From: 81, To: noEnd}}, r.Losses)
 }
+
+func TestRangeThatWasGivenUpExcusesNoLoss(t *testing.T) {
+	var r Remains
+	h := &history.Header{Topics: []history.Topic{{Name: "t"}}, Keys: []history.Key{{}}}
+	require.NoError(t, r.parseLog(strings.NewReader(`{"kind":"DataLossPossible","topic":"t","mayBeGoneFrom":5,"mayBeGoneBelow":7}`), h))
+	require.Empty(t, r.Losses)
+}

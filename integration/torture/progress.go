@@ -76,9 +76,15 @@ func (r *runner) began(f history.Fault) {
 	r.mu.Lock()
 	r.activeFaults[f.Name]++
 	r.mu.Unlock()
+	if damagesSegments[f.Name] {
+		r.stopReplay = r.startReplay()
+	}
 }
 
 func (r *runner) ended(f history.Fault) {
+	if damagesSegments[f.Name] && r.stopReplay != nil {
+		r.stopReplay()
+	}
 	r.mu.Lock()
 	r.activeFaults[f.Name] = max(0, r.activeFaults[f.Name]-1) // a fault that failed to start was never counted
 	r.mu.Unlock()

@@ -162,6 +162,7 @@ type runner struct {
 	events      map[Event]int
 	racks       []string // of the consumers
 	health      healthSampler
+	stopReplay  func() // of the latest replay; nil before the first
 
 	phase
 	work         *workload.Run  // guarded by phase.mu
@@ -304,16 +305,20 @@ func (r *runner) drive(ctx context.Context) (err error) {
 		opts := append(r.opt.Place.Security().Options(), kgo.SeedBrokers(r.opt.Place.Bootstrap()...))
 		r.unsettled = awaitTransactions(ctx, names(h.Topics), opts...)
 	}
-	r.enter("reading", finalReadTimeout)
+	readTimeout := finalReadTimeout
+	if errors.Is(r.unsettled, errStillDamaged) {
+		readTimeout = min(readTimeout, r.opt.Recovery) // consumers may never pass the damage
+	}
+	r.enter("reading", readTimeout)
 	unfinished := finishShares() // first, so that the final read finds only records that the share group could get
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	r.unread = errors.Join(unfinished, r.work.Finish(ctx, finalReadTimeout, r.unsettled == nil))
+	r.unread = errors.Join(unfinished, r.work.Finish(ctx, readTimeout, r.unsettled == nil))
 	if ctx.Err() != nil {
 		return ctx.Err()
 	}
-	collected, err := r.opt.Place.Collect(&r.rec.h.Header)
+	collected, err := r.collect()
 	if err != nil {
 		return err
 	}
@@ -339,7 +344,7 @@ func (r *runner) settle(ctx context.Context) error {
 	if err := r.opt.Place.Settled(limited); err != nil {
 		return fmt.Errorf("the cluster did not recover within %v after the last fault: %w", r.opt.Recovery, err)
 	}
-	return nil
+	return r.scrub(limited)
 }
 
 // check closes the history and checks it.

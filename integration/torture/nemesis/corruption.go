@@ -24,6 +24,7 @@ type bitFlip struct{ base }
 func (f *bitFlip) Check() error { return f.requireDisks() }
 
 func (f *bitFlip) Start(ctx context.Context, rng *rand.Rand) ([]int, string, error) {
+	f.s.unscrubbed.Store(true)
 	return f.corrupt(ctx, rng, corruption{"flipped %d bits in the logs of %s", f.s.c.Kill, f.s.newestSegments, flip, f.deferStart})
 }
 

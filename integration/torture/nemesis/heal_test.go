@@ -137,7 +137,7 @@ func TestSettleFailsWhileAFaultIsActive(t *testing.T) {
 	})
 }
 
-// nodeKinds are the faults that act through a Cluster. store_test.go has the others.
+// nodeKinds are the faults that act through a plain Cluster. store_test.go and rot_test.go have the others.
 func nodeKinds() []Kind {
-	return slices.DeleteFunc(Kinds(), func(k Kind) bool { return k.Class == StoreClass })
+	return slices.DeleteFunc(Kinds(), func(k Kind) bool { return k.Class == StoreClass || k.Name == "bitrot" || k.Name == "helical" })
 }

@@ -265,6 +265,8 @@ func TestDiskFaultsOnRealNodes(t *testing.T) {
 	r.done(t, "power", down(r))
 	r.done(t, "eio", notLeading)
 	r.done(t, "bitflip", nil)
+	r.done(t, "bitrot", nil)
+	r.done(t, "helical", nil)
 	r.done(t, "truncate", nil)
 	r.done(t, "indexrot", nil)
 	r.done(t, "amnesia", nil)

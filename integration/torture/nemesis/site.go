@@ -8,6 +8,7 @@ import (
 	"math/rand/v2"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"cordwood/integration/internal/wait"
@@ -29,6 +30,8 @@ type Options struct {
 type Site struct {
 	c   Cluster
 	opt Options
+
+	unscrubbed atomic.Bool // segments were damaged since the last Scrub
 
 	mu       sync.Mutex
 	busy     map[int]string // nodes whose process or disk a fault has taken, and the fault's name
@@ -70,6 +73,9 @@ func (s *Site) Settle(ctx context.Context) error {
 	}
 	start := time.Now()
 	if err := s.c.Settled(ctx); err != nil {
+		return err
+	}
+	if err := s.Scrub(ctx); err != nil {
 		return err
 	}
 	v, err := s.c.View(ctx)

@@ -122,6 +122,8 @@ type consumerOptions struct {
 	id    string                   // client id
 	from  map[topicPartition]int64 // next offset to read from each partition, or beginning
 	near  placement
+
+	skipsCRC bool // franz-go only
 }
 
 // beginning stands for the start of a log.

@@ -152,7 +152,11 @@ func (f franz) consumer(o consumerOptions) (consumer, error) {
 			parts[at.topic][at.partition] = kgo.NewOffset().At(next)
 		}
 	}
-	c, err := kgo.NewClient(f.options(o.seeds, o.id, append(f.reading(o.near), kgo.ConsumePartitions(parts))...)...)
+	opts := append(f.reading(o.near), kgo.ConsumePartitions(parts))
+	if o.skipsCRC {
+		opts = append(opts, kgo.DisableFetchCRCValidation())
+	}
+	c, err := kgo.NewClient(f.options(o.seeds, o.id, opts...)...)
 	if err != nil {
 		return nil, err
 	}

@@ -27,6 +27,7 @@ type process struct {
 	open       producer      // txns while a transaction is open, else nil
 	next       map[int]int64 // next offset to read, by key
 
+	skipsCRC   bool  // its consumer accepts damaged batches
 	subscribes bool  // it reads as a member of a group instead of fixed partitions
 	moved      []int // keys that moved during the last poll; the next poll may still return records from before the move
 }
@@ -131,7 +132,8 @@ func (p *process) assign(keys []int, known map[int]int64) error {
 			next[key] = at
 		}
 	}
-	c, err := p.library.consumer(consumerOptions{seeds: p.run.opt.Seeds, id: p.name(), from: from, near: p.placement()})
+	c, err := p.library.consumer(consumerOptions{seeds: p.run.opt.Seeds, id: p.name(), from: from, near: p.placement(),
+		skipsCRC: p.skipsCRC})
 	if err != nil {
 		return err
 	}
@@ -155,7 +157,12 @@ func (p *process) poll(ctx context.Context) (history.Mop, error) {
 			return
 		}
 		value, err := strconv.ParseInt(string(r.value), 10, 64)
-		if !ok || err != nil || value < 1 {
+		garbled := err != nil || value < 1
+		if ok && garbled && p.skipsCRC {
+			mop.Poll = append(mop.Poll, history.Seen{Key: key, Offset: r.offset}) // no client sends 0, so it is a phantom
+			return
+		}
+		if !ok || garbled {
 			bad = errors.Join(bad, fmt.Errorf("%s/%d has %.40q at offset %d, which no client of this run sent",
 				r.from.topic, r.from.partition, r.value, r.offset))
 			return
