@@ -214,3 +214,20 @@ func (r *alertRun) limits() {
 	r.c.CLI("partition", "move", "orders/0", "--cancel").RequireExit(0)
 	r.clears("DiskLow") // if the host's disk is nearly full
 }
+
+// damagedRecords damages the only replica of a transactional topic in three places, which only an operator can give up.
+func (r *alertRun) damagedRecords() {
+	r.c = e2e.Start(r.t, 1, harness.Options{})
+	r.prometheus.Scrape(mainJob, r.c.Cluster)
+	n := r.c.Node(1)
+	l := newLedger(r.t, r.c, "payments").writeTransactions().aged()
+	r.awaitValue("sum(cordwood_damaged_ranges_found_total)", "0")
+	for _, index := range []int{50, 30, 10} {
+		l.flip(index, n)
+	}
+	l.scrub(20)
+	r.fires("RecordsDamaged", "instance", n.HTTP)
+	r.fires("DiskCorrupting", "instance", n.HTTP)
+	r.c.CLIf("partition give-up payments/0 --accept-data-loss --yes").RequireExit(0)
+	e2e.AwaitEqual(r.t, nil, func() []string { return r.active("RecordsDamaged", "instance") })
+}

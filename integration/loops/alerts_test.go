@@ -61,6 +61,7 @@ var alertScenarios = []struct {
 	{"tiered storage", (*alertRun).tieredStorage},
 	{"dead letters", (*alertRun).deadLetters},
 	{"critical rack", (*alertRun).criticalRack},
+	{"damaged records", (*alertRun).damagedRecords},
 }
 
 // TestAlertsAndDashboards runs the shipped alert rules and dashboard queries in Prometheus.

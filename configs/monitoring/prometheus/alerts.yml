@@ -152,6 +152,20 @@ groups:
         annotations:
           summary: "Replicas on {{ $labels.instance }} that are not being repaired: {{ $value }}."
           runbook_url: http://localhost:8081/docs.html?page=replica-damaged
+      - alert: CordwoodRecordsDamaged
+        expr: cordwood_damaged_ranges > 0
+        for: 5m
+        labels: { severity: critical }
+        annotations:
+          summary: "Damaged ranges on {{ $labels.instance }} that are not repaired: {{ $value }}."
+          runbook_url: http://localhost:8081/docs.html?page=damaged-records#unrepaired-ranges
+      - alert: CordwoodDiskCorrupting
+        expr: increase(cordwood_damaged_ranges_found_total[24h]) >= 3
+        for: 5m
+        labels: { severity: warning }
+        annotations:
+          summary: "{{ $labels.instance }} has found three or more damaged ranges within a day."
+          runbook_url: http://localhost:8081/docs.html?page=damaged-records#corrupting-disk
       - alert: CordwoodCompactionFailing
         expr: cordwood_uncleanable_replicas > 0
         for: 15m
