@@ -104,7 +104,7 @@ var rules = []rule{
 	{"integration/torture/", "integration/torture/ integration/harness integration/internal/ " +
 		"transport/certs transport/client logstore/record logstore/vfs configs",
 		"it ships with the binary, and judges a cluster from outside, like any client"},
-	{"integration/lab", "integration/harness integration/torture/ transport/client transport/console logstore/vfs",
+	{"integration/lab", "integration/harness integration/internal/ondisk integration/torture/ transport/client transport/console logstore/vfs",
 		"it ships with the binary, and breaks a cluster from outside"},
 	{"integration/dev", "integration/harness integration/internal/frame integration/internal/wait integration/torture/ " +
 		"transport transport/client transport/console",

@@ -131,6 +131,11 @@ const parts = {
 			await press(leader, back);
 		}
 		const x = await until('all were found', async () => { const x = await state(); return x.nodes.every((n) => n.inSync) && x.acked - x.found < 500 && x; }, 60);
+		await until('a corrupted record is repaired', async () => {
+			const log = await text(page, '#log');
+			if (!/was flipped/.test(log)) await press('n2', 'Corrupt a record');
+			return /n2 repaired record/.test(log);
+		}, 60);
 		assert.equal(x.lost, 0);
 		assert.equal(await text(page, '#verify div:nth-child(3) dd'), '0');
 		console.log(`broken four times: ${x.acked} acknowledged, ${x.found} found, ${x.lost} lost, longest time without an acknowledgement so far: ${waited.join(', ')}, ${x.longest.toFixed(1)} s`);

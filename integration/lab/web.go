@@ -52,11 +52,12 @@ func (l *Lab) Serve(address string) (at string, err error) {
 	return "http://" + listener.Addr().String(), nil
 }
 
-// actionRequest sets either a node's state or the commit rule.
+// actionRequest sets a node's state or the commit rule, or corrupts a record of a node.
 type actionRequest struct {
-	Node int    `json:"node"`
-	Make string `json:"make"`
-	Rule string `json:"rule"`
+	Node    int    `json:"node"`
+	Make    string `json:"make"`
+	Rule    string `json:"rule"`
+	Corrupt bool   `json:"corrupt"`
 }
 
 func (l *Lab) handleAction(w http.ResponseWriter, r *http.Request) {
@@ -68,6 +69,8 @@ func (l *Lab) handleAction(w http.ResponseWriter, r *http.Request) {
 	case err != nil:
 	case o.Rule != "":
 		err = l.Commit(ctx, o.Rule)
+	case o.Corrupt:
+		err = l.Corrupt(ctx, o.Node)
 	default:
 		err = l.Make(o.Node, o.Make)
 	}

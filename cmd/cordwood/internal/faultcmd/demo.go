@@ -247,7 +247,7 @@ func (d *demo) verify(ctx context.Context, topic, acked string) error {
 	return err
 }
 
-const demoCommands = "kill N, start N, pause N, resume N, cut N, connect N, slow N, faster N, fill N, empty N, status, quit"
+const demoCommands = "kill N, start N, pause N, resume N, cut N, connect N, slow N, faster N, fill N, empty N, corrupt N, status, quit"
 
 // prompt reads fault injection commands until the input ends.
 func (d *demo) prompt(ctx context.Context, in io.Reader, l *lab.Lab) {
@@ -294,13 +294,23 @@ func (d *demo) do(ctx context.Context, l *lab.Lab, words []string) bool {
 		return true
 	}
 	is, ok := lab.Acts[words[0]]
-	if !ok || len(words) != 2 {
+	corrupts := words[0] == "corrupt"
+	known := ok || corrupts
+	if !known || len(words) != 2 {
 		fmt.Fprintln(d.out, demoCommands)
 		return true
 	}
 	id, err := strconv.Atoi(words[1])
 	if err != nil {
 		fmt.Fprintf(d.out, "there is no node %s; nodes are 1 to %d\n", words[1], len(d.cluster.Nodes))
+		return true
+	}
+	if corrupts {
+		if err := l.Corrupt(ctx, id); err != nil {
+			fmt.Fprintln(d.out, err)
+		} else {
+			fmt.Fprintf(d.out, "flipped a bit on the disk of node %d; a scrub found it, and the node repaired the record\n", id)
+		}
 		return true
 	}
 	if err := l.Make(id, is); err != nil {

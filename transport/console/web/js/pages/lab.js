@@ -106,11 +106,17 @@ function flow(first, send, problem) {
 				},
 			}),
 		);
+		const onclick = () => {
+			hint.replaceChildren('Equivalent at the prompt of cordwood demo: ', h('code', {}, `corrupt ${n.id}`));
+			send({ node: n.id, corrupt: true });
+		};
+		const corrupt = h('button', { class: 'btn', type: 'button', style: 'grid-column:1/-1', title: `corrupt ${n.id}`, onclick }, 'Corrupt a record');
 		return {
-			el: h('section', { class: 'lab-node', 'aria-label': n.name }, h('header', {}, statusIcon('ok'), h('b', {}, n.name), role), facts, h('div', { class: 'acts' }, buttons)),
+			el: h('section', { class: 'lab-node', 'aria-label': n.name }, h('header', {}, statusIcon('ok'), h('b', {}, n.name), role), facts, h('div', { class: 'acts' }, buttons, corrupt)),
 			role,
 			facts,
 			buttons,
+			corrupt,
 		};
 	});
 	const hint = h('p', { class: 'quiet small', style: 'margin-top:var(--s3)' }, 'Each button has a command at the prompt of cordwood demo.');
@@ -193,6 +199,7 @@ function flow(first, send, problem) {
 			setStatus($('.mark', c.el), n.is === 'runs' ? (n.inSync ? 'ok' : 'wait') : serves(n) ? 'wait' : 'bad');
 			setText(c.role, leads ? (n.is === 'runs' ? 'leader' : `leader, ${stateLabels[n.is]}`) : n.is === 'runs' && !n.inSync ? 'catching up' : stateLabels[n.is]);
 			setText(c.facts, serves(n) ? (n.inSync ? 'in sync' : 'lagging') : n.inSync ? 'still in the ISR' : 'not in the ISR');
+			c.corrupt.disabled = now.nodes.some((x) => x.is !== 'runs' || !x.inSync);
 			c.buttons.forEach((b, k) => {
 				const what = Object.keys(faults)[k];
 				setText(b, faults[what][n.is === what ? 1 : 0]);
