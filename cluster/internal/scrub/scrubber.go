@@ -12,6 +12,7 @@ import (
 	"sync/atomic"
 	"time"
 
+	"cordwood/cluster/internal/pace"
 	"cordwood/cluster/loop"
 	"cordwood/fsm/metadata"
 	"cordwood/fsm/partition"
@@ -49,7 +50,7 @@ type Scrubber struct {
 
 	mu         sync.Mutex
 	requests   map[string]*request
-	nextFree   time.Time // when the bytes of all scrubs so far are within Options.Rate
+	limiter    pace.Limiter // of all scrubs together
 	raftDamage string
 	found      []int64 // logstore.Dir.RangesFound at each hour of the last day
 }
@@ -59,6 +60,7 @@ func New(opt Options) *Scrubber {
 	now := time.Now()
 	return &Scrubber{
 		opt: opt, started: now, queue: make(chan *request, maxRequests), requests: map[string]*request{}, found: []int64{0},
+		limiter: pace.Limiter{Rate: opt.Rate, CatchUp: catchUp},
 	}
 }
 
@@ -68,8 +70,9 @@ const (
 	readPercent     = 20
 	checksPerPeriod = 50
 	maxCheckDelay   = time.Minute
-	minRate         = 1 << 20  // bytes per second
-	logCost         = 64 << 10 // bytes that the small files of a log count as
+	catchUp         = 50 * time.Millisecond // so that the time of a read counts towards its wait
+	minRate         = 1 << 20               // bytes per second
+	logCost         = 64 << 10              // bytes that the small files of a log count as
 )
 
 // Run scrubs until ctx ends.
@@ -114,9 +117,9 @@ func (s *Scrubber) scrubDueLogs(ctx context.Context) {
 	}
 	slices.SortFunc(due, func(a, b *logstore.Log) int { return cmp.Compare(ages[b], ages[a]) })
 	rate := max(minRate, int64(float64(total)/s.opt.Period.Seconds()*100/readPercent))
-	var nextFree time.Time
+	limiter := pace.Limiter{Rate: rate, CatchUp: catchUp}
 	throttle := func(n int) error {
-		loop.Sleep(ctx, reserve(&nextFree, n, rate))
+		loop.Sleep(ctx, limiter.Delay(n, time.Now()))
 		return s.throttle(ctx, n)
 	}
 	for _, log := range due {
@@ -124,7 +127,7 @@ func (s *Scrubber) scrubDueLogs(ctx context.Context) {
 			continue
 		}
 		_, err := log.Scrub(logstore.ScrubOptions{Resume: true, Throttle: throttle})
-		if !loop.Sleep(ctx, reserve(&nextFree, logCost, rate)) {
+		if !loop.Sleep(ctx, limiter.Delay(logCost, time.Now())) {
 			return
 		}
 		if err != nil && !errors.Is(err, record.ErrClosed) {
@@ -136,21 +139,11 @@ func (s *Scrubber) scrubDueLogs(ctx context.Context) {
 // throttle counts bytes, and waits until they are within Options.Rate.
 func (s *Scrubber) throttle(ctx context.Context, n int) error {
 	s.bytes.Add(int64(n))
-	if s.opt.Rate > 0 {
-		s.mu.Lock()
-		wait := reserve(&s.nextFree, n, s.opt.Rate)
-		s.mu.Unlock()
-		loop.Sleep(ctx, wait)
-	}
+	s.mu.Lock()
+	wait := s.limiter.Delay(n, time.Now())
+	s.mu.Unlock()
+	loop.Sleep(ctx, wait)
 	return ctx.Err()
-}
-
-// reserve returns how long to wait before n more bytes.
-func reserve(nextFree *time.Time, n int, rate int64) time.Duration {
-	now := time.Now()
-	wait := max(0, nextFree.Sub(now))
-	*nextFree = now.Add(wait + time.Duration(float64(n)/float64(rate)*float64(time.Second)))
-	return wait
 }
 
 func (s *Scrubber) scrubRaft(ctx context.Context) (rebuilt int, damage string, err error) {
