@@ -10,8 +10,8 @@ import (
 
 // A replica repairs a damaged range of its log with batches from the other replicas, whatever their role. Two logs that have the same
 // leader epoch at an offset have the same batch there, so a repair needs neither a leader nor the controller, and never depends on whether
-// the batch is committed. The damaged replica keeps its log end offset and its vote: it knows which records it is missing, which is all that
-// an election asks of it.
+// the batch is committed. The damaged replica keeps its log end offset and its vote: it knows which records it is missing, which is all
+// that an election asks of it.
 //
 // Only the leader gives up a range, because its log is the partition's history. A follower's range is either intact on the leader, which
 // then supplies it, or not part of the leader's log and truncated, or damaged on the leader too, which finds that out when it is asked.
@@ -57,8 +57,8 @@ type RepairResponse struct {
 //
 // Compacted replicas agree on the latest value of every key, but a part of one log means something else inside the other. Let k=v be at
 // offset 3 and its tombstone at 8. If this log has removed both and the donor has compacted neither, the donor's batch brings k back
-// permanently. If the donor has removed both and this log neither, the donor's empty batch at 8 takes the tombstone away, with the same result. So
-// each side must be free of the values whose tombstones the other has removed.
+// permanently. If the donor has removed both and this log neither, the donor's empty batch at 8 takes the tombstone away, with the same
+// result. So each side must be free of the values whose tombstones the other has removed.
 //
 // The log must also have the newer values for which the donor has removed older ones. It does if both logs match up to the donor's Whole.
 func (r *RepairResponse) Fits(from int64, f Facts) bool {

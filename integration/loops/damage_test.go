@@ -110,14 +110,13 @@ func sameBytes(t *testing.T, c *e2e.Cluster, partitions int) (size int) {
 	t.Helper()
 	for p := range partitions {
 		leader := c.Leader("loop", p)
-		want := segments(t, leader, p)
-		size += len(want)
 		for _, n := range c.Nodes {
 			e2e.Await(t, 15*time.Second, fmt.Sprintf("partition %d of node %d has the bytes of node %d", p, n.ID, leader.ID), func() error {
-				got := segments(t, n, p)
+				want, got := segments(t, leader, p), segments(t, n, p) // the leader may be the one that repairs
 				return e2e.Check(bytes.Equal(want, got), len(got), "bytes of", len(want))
 			})
 		}
+		size += len(segments(t, leader, p))
 	}
 	return size
 }

@@ -15,7 +15,7 @@ import (
 	"cordwood/integration/torture/workload"
 )
 
-// TestDamagedReplicaKeepsItsOnlyCopy flips a bit in the only replica of a partition. Its log is truncated there, but the file must survive.
+// TestDamagedReplicaKeepsItsOnlyCopy flips a bit at the tail of the only replica. Its log is truncated there, but the file must survive.
 func TestDamagedReplicaKeepsItsOnlyCopy(t *testing.T) {
 	e2e.Parallel(t)
 	c := e2e.Start(t, 1, harness.Options{})
@@ -29,7 +29,7 @@ func TestDamagedReplicaKeepsItsOnlyCopy(t *testing.T) {
 	segment := filesOf(t, dir, ".log")[0]
 	damaged, err := os.ReadFile(segment)
 	require.NoError(t, err)
-	damaged[500] ^= 1 // in the first record's value
+	damaged[len(damaged)-500] ^= 1 // in the last record's value
 	require.NoError(t, os.WriteFile(segment, damaged, 0o600))
 	c.StartAll(30 * time.Second)
 	c.AwaitInSync("loop")

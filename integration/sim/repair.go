@@ -164,7 +164,9 @@ func (w *World) checkGivenUp(r *metadata.LostRange) {
 
 // givenUp reports whether the metadata has a record as lost.
 func (w *World) givenUp(offset int64, epoch int32) bool {
-	return slices.ContainsFunc(w.head().Lost, func(r metadata.LostRange) bool { return r.Epoch == epoch && r.From <= offset && offset < r.End })
+	return slices.ContainsFunc(w.head().Lost, func(r metadata.LostRange) bool {
+		return r.Epoch == epoch && r.From <= offset && offset < r.End
+	})
 }
 
 // withoutGivenUp empties the entries of a log from an offset on that were given up. A copy that was in flight then may have survived.
