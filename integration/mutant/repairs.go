@@ -3,13 +3,13 @@ package mutant
 // Repairs is Cordwood with one check of the repair of damaged ranges dropped.
 var Repairs = []Mutant{
 	{"readUnverified", "a read returns batches without verifying them", []Edit{
-		{"logstore", `!missing && l.isFresh(q.offset)`, `!missing`},
+		{logstore, `!missing && l.isFresh(q.offset)`, `!missing`},
 	}},
 	{"cutAtRange", "recovery cuts a log at damage that intact batches follow", []Edit{
-		{"logstore", `if !f.hosted || end < f.end {`, `if f.hosted || end < f.end {`},
+		{logstore, `if !f.hosted || end < f.end {`, `if f.hosted || end < f.end {`},
 	}},
 	{"truncateRange", "a truncation into a damaged range removes the whole range", []Edit{
-		{"logstore", `case errors.Is(err, record.ErrDamagedRange): case errors.Is(err, io.EOF),`,
+		{logstore, `case errors.Is(err, record.ErrDamagedRange): case errors.Is(err, io.EOF),`,
 			`case errors.Is(err, record.ErrDamagedRange): return i, pos, err.(DamagedRange).From, nil; case errors.Is(err, io.EOF),`},
 	}},
 	{"lossBySilence", "a range is given up although a replica has not responded", []Edit{
@@ -28,6 +28,6 @@ var Repairs = []Mutant{
 		{partition, `return hasNewerValues && keysStayDeleted`, `return hasNewerValues || keysStayDeleted || r != nil`},
 	}},
 	{"mixStaysCleaned", "a log counts as cleaned after a repair has brought back older values", []Edit{
-		{"logstore", `s.cleaned = min(s.cleaned, max(donor.Cleaned, p.from))`, ``},
+		{logstore, `s.cleaned = min(s.cleaned, max(donor.Cleaned, p.from))`, ``},
 	}},
 }

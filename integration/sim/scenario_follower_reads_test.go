@@ -213,8 +213,9 @@ func TestS40k_ReadThatOverlapsANewEpochIsDiscarded(t *testing.T) {
 func TestS40l_FollowerThatCannotReadWithdraws(t *testing.T) {
 	play(t, withRacks, func(t *testing.T, w *World) {
 		names := namesOf(committed(t, w, 3)...)
-		require.NoError(t, w.node(C).fault.SetRules(vfs.Rule{Op: vfs.OpRead, Times: 1, Error: "EMFILE"}))
+		require.NoError(t, w.node(C).fault.SetRules(vfs.Rule{Op: vfs.OpRead, Error: "EMFILE"}))
 		require.Equal(t, rackResult{redirectTo: A}, w.fetchFromRack(w.node(C), rackFetch{near: C, offset: 1, oneBatch: true}))
+		require.NoError(t, w.node(C).fault.SetRules())
 		w.round(C)
 		servedByA(t, w, 1, names[1:])
 	})
