@@ -1,6 +1,6 @@
 package mutant
 
-// Repairs is Cordwood with one check of the repair of damaged ranges dropped.
+// Repairs is Cordwood with one check of the repair of damaged ranges dropped. Scenarios S33 to S33j find each.
 var Repairs = []Mutant{
 	{"readUnverified", "a read returns batches without verifying them", []Edit{
 		{logstore, `!missing && l.isFresh(q.offset)`, `!missing`},

@@ -197,6 +197,9 @@ func (h *hunt) search(m mutant.Mutant, f finding, budget time.Duration) finding 
 	if listed(mutant.FollowerReads, m.Name) { // most of these delay a consumer, which only a scenario notices
 		return h.directed(f, binary, followerReadTests)
 	}
+	if listed(mutant.Repairs, m.Name) { // most need damage in one particular batch
+		return h.directed(f, binary, `^TestS33`)
+	}
 	if listed(mutant.Clocks, m.Name) { // the other schedules have one clock
 		return h.directed(f, binary, `^TestS95`)
 	}

@@ -114,7 +114,7 @@ func (w *World) flip(id int32, offset int64) {
 		sc := record.Scan(f, 0, size)
 		for sc.Next() {
 			if sc.Header.BaseOffset <= offset && offset < sc.Header.EndOffset() {
-				at, b := sc.Pos+record.HeaderSize+5, []byte{0}
+				at, b := sc.Pos+sc.Header.Size()-1, []byte{0}
 				if _, err := f.ReadAt(b, at); err != nil {
 					return err
 				}

@@ -121,3 +121,55 @@ func TestS33g_LeaderWithTheOnlyCopyOfAnUncommittedBatchStepsDown(t *testing.T) {
 		noLoss(t, w)
 	})
 }
+
+func TestS33h_TruncationIntoARangeKeepsCommittedOffsets(t *testing.T) {
+	play(t, Setup{KeepLeaders: true}, func(t *testing.T, w *World) {
+		x := committed(t, w, 2)
+		w.write(A, 2)
+		w.flip(A, 2)
+		w.flip(A, 1)
+		w.out(A)
+		w.in(A)
+		w.sync(A)
+		require.EqualValues(t, 2, w.end(A))
+		w.runQuietly()
+		require.Equal(t, namesOf(x...), w.names(A))
+	})
+}
+
+// TestS33i_ValueFromALessCleanedReplicaDoesNotOutliveItsTombstone: the repair brings it back below A's cleaned offset.
+func TestS33i_ValueFromALessCleanedReplicaDoesNotOutliveItsTombstone(t *testing.T) {
+	compacted(t, func(t *testing.T, w *World) {
+		w.set(A, keyA)
+		w.deletes(A, keyA)
+		w.sync(B, C)
+		w.roll()
+		w.cleans(A)
+		w.flip(A, 0)
+		w.node(A).scrub()
+		w.attemptRepairs(A)
+		w.forgets()
+		require.Positive(t, w.log(A).Compacted().Gone)
+		require.Zero(t, w.value(A, keyA))
+	})
+}
+
+func TestS33j_RepairWaitsForTheValuesThatReplaceTheDamagedOne(t *testing.T) {
+	compacted(t, func(t *testing.T, w *World) {
+		w.set(A, keyA)
+		w.set(A, keyB)
+		w.sync(B, C)
+		w.kill(C)
+		w.out(C)
+		w.set(A, keyA)
+		w.sync(B)
+		w.roll()
+		w.cleans(A, B)
+		w.boot(C)
+		w.flip(C, 0)
+		w.node(C).scrub()
+		w.node(C).repair()
+		require.Len(t, w.log(C).DamagedRanges(), 1, "with the empty batch of A or B, its log would lack the key")
+		w.wipe(C) // the checks of a compacted topic cannot read past damage
+	})
+}
