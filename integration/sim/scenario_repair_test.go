@@ -130,6 +130,7 @@ func TestS33h_TruncationIntoARangeKeepsCommittedOffsets(t *testing.T) {
 		w.flip(A, 1)
 		w.out(A)
 		w.in(A)
+		w.learn()
 		w.sync(A)
 		require.EqualValues(t, 2, w.end(A))
 		w.runQuietly()
