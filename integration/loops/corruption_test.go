@@ -14,6 +14,7 @@ import (
 	"cordwood/integration/harness"
 	"cordwood/integration/internal/e2e"
 	"cordwood/integration/internal/ondisk"
+	"cordwood/transport/client"
 )
 
 const ledgerRecords = 6000
@@ -133,4 +134,23 @@ func TestCorruptionBesideReleasedNodes(t *testing.T) {
 		l.scrub(8)
 		require.Empty(l.t, l.lossEvents())
 	})
+}
+
+// A released node forwards the request for a scrub to the controller, whose own disk says nothing about it.
+func TestCorruptionOnAReleasedNodeIsUnknownToANewController(t *testing.T) {
+	e2e.OptIn(t, "damage")
+	e2e.Parallel(t)
+	c := e2e.Start(t, 3, harness.Options{Binary: beforeRangeRepair.build(t)})
+	l := newLedger(t, c, "unknown", smallSegments).write(300)
+	released := c.Node(3)
+	for _, n := range c.Others(released) {
+		e2e.RestartAs(t, n, e2e.Binary(t))
+	}
+	e2e.RestartAs(t, released, beforeRangeRepair.build(t)) // so that it is not the controller
+	c.AwaitInSync(l.topic)
+	l.flip(100, released)
+	nodes := l.scrub(8)
+	require.Equal(t, client.ScrubIntact, nodes[0].Verdict)
+	require.Equal(t, client.ScrubIntact, nodes[1].Verdict)
+	require.Equal(t, client.ScrubUnknown, nodes[2].Verdict)
 }

@@ -117,6 +117,8 @@ func (h *Handlers) damageRequest(field []byte, allowed ...dialect.DamageAction) 
 		return q, fmt.Errorf("%w: %w", metadata.ErrInvalidRequest, err)
 	case !slices.Contains(allowed, q.Action):
 		return q, apiErrorf(kerr.InvalidRequest, "this API has no action %.40q on damaged records", q.Action)
+	case q.Node != nil && *q.Node != h.Node.ID:
+		return q, apiErrorf(kerr.UnsupportedVersion, "the version of node %d cannot scrub or give up records", *q.Node)
 	case h.DamageAdmin == nil:
 		return q, errNoDamageAdmin
 	}

@@ -32,7 +32,7 @@ func (c *Client) GiveUp(ctx context.Context, p TopicPartition, leader int32, off
 	if err := c.refreshBrokers(ctx); err != nil {
 		return nil, err
 	}
-	q := dialect.DamageRequest{Action: dialect.DamageGiveUp, Topic: p.Topic, Partition: p.Partition, Offsets: offsets}
+	q := dialect.DamageRequest{Action: dialect.DamageGiveUp, Topic: p.Topic, Partition: p.Partition, Offsets: offsets, Node: &leader}
 	response, err := changeDamage(ctx, c.Broker(int(leader)), q, c.opt.Timeout)
 	return response.GivenUp, err
 }

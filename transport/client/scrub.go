@@ -171,8 +171,9 @@ func mayBeRepairedSoon(status *dialect.ScrubStatus) bool {
 func (s *nodeScrubber) send(ctx context.Context, call damageCall, action dialect.DamageAction) (dialect.DamageResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, s.opt.Timeout)
 	defer cancel()
+	q := dialect.DamageRequest{Action: action, Scrub: s.id, Topic: s.topic, Node: &s.node}
 	for {
-		response, err := call(ctx, s.Broker(int(s.node)), dialect.DamageRequest{Action: action, Scrub: s.id, Topic: s.topic}, s.opt.Timeout)
+		response, err := call(ctx, s.Broker(int(s.node)), q, s.opt.Timeout)
 		var refused *RefusedError
 		isFinal := errors.As(err, &refused) && !errors.Is(err, kerr.UnknownTopicOrPartition) // a new topic may not have reached the node
 		if err == nil || isFinal || !Pause(ctx, retryInterval) {

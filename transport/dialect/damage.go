@@ -20,6 +20,8 @@ type DamageRequest struct {
 	Topic     string       `json:"topic,omitempty"` // for a scrub, empty selects all topics and raft's files
 	Partition int32        `json:"partition,omitempty"`
 	Offsets   OffsetRange  `json:"offsets,omitzero"` // the damaged ranges that overlap them are given up
+	// Node is the addressee. A node of an earlier release forwards the request to the controller, which must not respond in its place.
+	Node *int32 `json:"node,omitempty"`
 }
 
 // DamageResponse is the body of TagDamage in responses.
