@@ -48,6 +48,8 @@ type Found struct {
 	detail      string // description of the corruption
 	// epochsLost means that the epoch file is unreadable: the epochs come from all batches of the log.
 	epochsLost bool
+	// epochsVerified means that it has the checksum of the clean shutdown record.
+	epochsVerified bool
 
 	shutdownIndexes string // see indexesChecksum
 
@@ -101,6 +103,7 @@ func (d *Dir) inspect(name string, tp topicPartition, shutdown *sessionLog) (*Fo
 	if shutdown.Epochs != "" && shutdown.Epochs != checksum(encodeEpochs(f.epochs)) && !f.epochsLost {
 		f.markEpochsLost()
 	}
+	f.epochsVerified = shutdown.Epochs != "" && !f.epochsLost
 	if !sameSize || f.epochsLost || f.checkTail(len(f.segs)-1) != corruptNone || f.end != shutdown.End {
 		if err := f.scan(true); err != nil {
 			return f, err
@@ -438,6 +441,7 @@ func (f *Found) scanOne(i int) error {
 		if tooHigh {
 			r.rejectLast()
 		}
+		f.rejectForeignEpochs(i, file, at, &r)
 		f.stopPos, f.end, f.kind = r.pos, r.end, r.kind
 		f.epochs = f.epochs.replaced(r.epochs, r.end)
 		if f.kind == corruptNone {

@@ -20,16 +20,23 @@ func (f *Found) knownEnd(i int) int64 {
 	return f.shutdownEnd
 }
 
-// stepOver returns the boundary after the damage at which the scan of segment i has stopped. epoch is that of the batch before it.
-func (f *Found) stepOver(i int, file io.ReaderAt, epoch int32) (at boundary, ok bool) {
+// verifier checks the batches of segment i against the epoch file.
+func (f *Found) verifier(i int, file io.ReaderAt) verifier {
 	s := f.segs[i]
 	c := newVerifier(file, s.base, s.size)
-	defer c.close()
 	c.end = f.knownEnd(i)
 	c.gapsBelow = f.gapsBelow
 	c.epochs = f.onDisk
 	c.epochsFrom = f.state.start
 	c.index = func() []indexEntry { return readIndex(f.dir.fs, segmentPath(f.path, s.base, indexSuffix)) }
+	return c
+}
+
+// stepOver returns the boundary after the damage at which the scan of segment i has stopped. epoch is that of the batch before it.
+func (f *Found) stepOver(i int, file io.ReaderAt, epoch int32) (at boundary, ok bool) {
+	s := f.segs[i]
+	c := f.verifier(i, file)
+	defer c.close()
 	if len(f.onDisk) == 0 { // then the epoch of a range is known only between two batches of the same one
 		c.epochs = epochs{{epoch, s.base}}
 	}
@@ -115,4 +122,31 @@ func (f *Found) epochsBeginAtZero() bool {
 	b, readErr := readFile(f.dir.fs, path.Join(f.path, epochFile), smallFileMax)
 	es, decodeErr := decodeEpochs(b)
 	return readErr == nil && decodeErr == nil && len(es) > 0 && es[0].start == 0
+}
+
+// rejectForeignEpochs ends a scan that began at from before the first batch that contradicts the epoch file, if the file is more likely
+// right. Otherwise the batches would replace its epochs, and a misplaced block of another log would pass as intact.
+//
+// After a clean shutdown the file has a checksum. After a crash it counts only in a segment that is damaged anyway, and not against a
+// newer epoch than its last, which a power loss may have kept from it.
+func (f *Found) rejectForeignEpochs(i int, file io.ReaderAt, from boundary, r *scanResult) {
+	segmentDamaged := r.kind == corruptBatch || r.kind == corruptLength
+	if !f.hosted || f.epochsLost || !f.epochsVerified && !segmentDamaged {
+		return
+	}
+	c := f.verifier(i, file)
+	defer c.close()
+	c.end = record.NoOffset
+	c.epochsFrom = max(c.epochsFrom, f.gapsBelow)
+	for at := from; at.pos < r.pos; {
+		h, err := c.headerAt(at)
+		if isCorrupt(err) && (f.epochsVerified || h.LeaderEpoch <= f.onDisk.last()) {
+			r.lastBatch = at
+			r.rejectLast()
+		}
+		if err != nil {
+			return
+		}
+		at = boundaryAfter(&h, at.pos)
+	}
 }

@@ -258,6 +258,26 @@ func TestBatchInsideAValueIsNotTakenForTheNextOne(t *testing.T) {
 	}
 }
 
+func TestRecoveryRejectsAnotherLogsBatchesOfAnotherEpoch(t *testing.T) {
+	for _, class := range []RestartClass{Clean, ProcessCrash} {
+		d, other := newTestDir(t), newTestDir(t).create(0, testConfig())
+		l := d.create(0, testConfig())
+		appendN(t, l, 2, 5)
+		appendN(t, other, 0, 2)
+		block := append(readAll(t, other, 0, 4, 1<<20), make([]byte, 30)...)
+		want := [][2]int64{{0, 6}}
+		if class == Clean {
+			require.NoError(t, d.CloseClean(context.Background()))
+			block = append(block, make([]byte, l.Size())...) // a damaged tail makes it scan
+			want = [][2]int64{{0, 10}}
+		}
+		editFile(t, d.mem, segmentPath(l.path, 0, logSuffix), func(b []byte) []byte { copy(b, block); return b })
+		l = d.reopen(vfs.CrashKeep, 0, class, testConfig())[0]
+		require.Equal(t, want, rangeOffsets(l), class)
+		require.Equal(t, epochs{{2, 0}}, *l.epochs.Load(), class)
+	}
+}
+
 func TestGivingUpCostsOnlyTheDamagedBatch(t *testing.T) {
 	d := newTestDir(t)
 	l := d.create(0, testConfig())

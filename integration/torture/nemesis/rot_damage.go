@@ -49,9 +49,7 @@ func (e extent) passesFor(target extent) bool {
 		return true
 	}
 	sameLog := filepath.Dir(e.batches[0].File) == filepath.Dir(target.batches[0].File)
-	return !sameLog && e.sharesOffsets(target) && slices.ContainsFunc(e.batches, func(b ondisk.Batch) bool {
-		return slices.ContainsFunc(target.batches, func(own ondisk.Batch) bool { return own.LeaderEpoch == b.LeaderEpoch })
-	})
+	return !sameLog && e.sharesOffsets(target) // in any epoch: a crash may follow, and recovery then cannot verify the epoch file
 }
 
 // damage damages the given replicas of every partition.
