@@ -132,7 +132,7 @@ func scrubMeanwhile(t *testing.T, c *e2e.Cluster, topic string) (stop func()) {
 		require.Empty(t, ended, "the scrub has failed")
 		require.Greater(t, scrubbed(), atStart)
 		cancel()
-		<-ended
+		require.ErrorIs(t, <-ended, context.Canceled)
 		e2e.Await(t, e2e.LongWait, "the end of the scrub", func() error {
 			before := scrubbed()
 			require.NoError(t, harness.Sleep(t.Context(), time.Second))

@@ -2,6 +2,7 @@ package nemesis
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"os"
@@ -147,12 +148,12 @@ func topicOf(dir string) (string, bool) {
 }
 
 // flip flips some bits of a segment, in batches before the last one, and returns how many.
-func flip(rng *rand.Rand, name string) (int, error) {
+func flip(rng *rand.Rand, name string) (_ int, err error) {
 	f, err := os.OpenFile(name, os.O_RDWR, 0)
 	if err != nil {
 		return 0, err
 	}
-	defer f.Close()
+	defer func() { err = errors.Join(err, f.Close()) }()
 	info, err := f.Stat()
 	if err != nil {
 		return 0, err

@@ -134,7 +134,7 @@ func newTortureCheck(a *cli.App) *cobra.Command {
 			if err != nil {
 				return cli.PathError(err)
 			}
-			defer f.Close()
+			defer f.Close() //nolint:errcheck // read-only
 			h, err := recorded.Read(f)
 			if err != nil {
 				return &cli.Failure{Code: cli.ExitConfig, Err: fmt.Errorf("%s: %w", args[0], err)}
