@@ -27,7 +27,8 @@ func (m *Manager) SupplyBatches(q partition.RepairRequest) partition.RepairRespo
 		return partition.RepairResponse{Status: partition.CopyDamaged, Next: damage.End}
 	case errors.Is(err, record.ErrOffsetOutOfRange) && q.From < start:
 		return partition.RepairResponse{Status: partition.CopyAbsent, Next: start}
-	case errors.Is(err, record.ErrOffsetOutOfRange):
+	case errors.Is(err, record.ErrOffsetOutOfRange) && q.From >= p.log.HighWatermark():
+		// Below it the offset is committed in another epoch. The epochs of the damaged log may be wrong then, so that proves no loss.
 		return partition.RepairResponse{Status: partition.CopyAbsent, Next: q.End}
 	}
 	return partition.RepairResponse{Status: partition.CopyUnknown}

@@ -102,6 +102,16 @@ func TestOnlyReplicaLosesOnlyTheDamagedBatch(t *testing.T) {
 	require.EqualValues(t, 5, mustRespond(t, a.produce(1, newBatch(9))).BaseOffset)
 }
 
+func TestCommittedBatchOfAnotherEpochProvesNoLoss(t *testing.T) {
+	w := newWorld(t, 1)
+	id := w.create(1, 1)
+	w.replayAll()
+	a := w.nodes[1]
+	a.produce(1, newBatch(0))
+	require.Equal(t, partition.CopyUnknown, a.m.SupplyBatches(partition.RepairRequest{ID: id, From: 0, End: 1, Epoch: 7}).Status)
+	require.Equal(t, partition.CopyAbsent, a.m.SupplyBatches(partition.RepairRequest{ID: id, From: 1, End: 2, Epoch: 7}).Status)
+}
+
 func (w *world) enableGivingUp() {
 	w.do(&metadata.SetLevel{Level: metadata.RepairLevel})
 	w.replayAll()
