@@ -43,6 +43,9 @@ func (a *repairAttempt) run(ctx context.Context) error {
 	for _, d := range log.DamagedRanges() {
 		a.repairRange(ctx, d.From, d.End)
 	}
+	if len(a.blocked) < len(a.previous.blocked) { // retention may have ended a range
+		a.p.resumeAfterRepair()
+	}
 	if err := a.p.rebuildState(); err != nil {
 		return err
 	}

@@ -26,12 +26,27 @@ func (m *Manager) SupplyBatches(q partition.RepairRequest) partition.RepairRespo
 	case provenDamaged:
 		return partition.RepairResponse{Status: partition.CopyDamaged, Next: damage.End}
 	case errors.Is(err, record.ErrOffsetOutOfRange) && q.From < start:
-		return partition.RepairResponse{Status: partition.CopyAbsent, Next: start}
+		return m.supplyBelowStart(q, start)
 	case errors.Is(err, record.ErrOffsetOutOfRange) && q.From >= p.log.HighWatermark():
 		// Below it the offset is committed in another epoch. The epochs of the damaged log may be wrong then, so that proves no loss.
 		return partition.RepairResponse{Status: partition.CopyAbsent, Next: q.End}
 	}
 	return partition.RepairResponse{Status: partition.CopyUnknown}
+}
+
+// supplyBelowStart serves a request for deleted offsets. The batch that holds the log start offset may hold them too, and giving up only
+// its front would leave no place for the rest.
+func (m *Manager) supplyBelowStart(q partition.RepairRequest, start int64) partition.RepairResponse {
+	if start < q.End {
+		rest := q
+		rest.From = start
+		r := m.SupplyBatches(rest)
+		first, err := record.ParseHeader(r.Batches)
+		if r.Status == partition.CopyUnknown || err == nil && first.BaseOffset <= q.From {
+			return r
+		}
+	}
+	return partition.RepairResponse{Status: partition.CopyAbsent, Next: start}
 }
 
 // intactResponse adds a compaction state that is true of the batches even if a pass ran during the read: they are cleaned at least as

@@ -1,10 +1,12 @@
 package replica
 
 import (
+	"errors"
 	"slices"
 	"time"
 
 	"cordwood/fsm/partition"
+	"cordwood/logstore"
 )
 
 // Follow records a follower's fetch position, or rejects it with an error. Serve reports divergence.
@@ -44,6 +46,9 @@ func (p *Partition) Serve(fp *partition.FetchPartition, maxBytes int64, check bo
 		read = p.log.ReadReplicaBatches
 	}
 	info, err := read(fp.FetchOffset, int32(min(int64(fp.MaxBytes), maxBytes)), end)
+	if _, damaged := errors.AsType[logstore.DamagedRange](err); damaged {
+		return // the repair wakes the fetch. Meanwhile the follower gets the log start offset, which its own repair may need
+	}
 	p.mu.Lock()
 	// Trust what was read only while this replica still leads: a log is truncated only after its leader was deposed.
 	if deposed := p.leader != leader; deposed || err != nil {

@@ -196,6 +196,9 @@ func (n *node) begin(s *starting) {
 	if err := m.Begin(w.images[n.applied], s.reg, s.found); err != nil {
 		w.fail("node %d: start: %v", n.id, err)
 	}
+	if w.Profile.Weights[rotAndRepair] > 0 { // a power loss can bring back the record of a finished repair, and the checks cannot wait
+		m.RepairStep()
+	}
 	if err := dir.Registered(); err != nil {
 		w.fail("node %d: note registration: %v", n.id, err)
 	}
