@@ -374,15 +374,15 @@ func (l *Log) indexLooksValid(s *segment) bool {
 
 // rebuildIndexes builds both index files of a sealed segment from its batches. No reader may hold s.
 func (l *Log) rebuildIndexes(s *segment) error {
-	x, err := l.indexFile(s, s.file)
+	x, err := l.indexFile(s, s.file, readIndex(l.dir.fs, s.sibling(indexSuffix)))
 	if err != nil {
 		return err
 	}
 	return l.writeIndexes(s, x)
 }
 
-// indexFile indexes a sealed segment from the file of that name, and sets its greatest timestamp.
-func (l *Log) indexFile(s *segment, name string) (*indexer, error) {
+// indexFile indexes a sealed segment from the file of that name, and sets its greatest timestamp. hints help to step over damage.
+func (l *Log) indexFile(s *segment, name string, hints []indexEntry) (*indexer, error) {
 	file, err := orMissing(l.dir.fs.Open(name))
 	if err != nil {
 		return nil, err
@@ -390,6 +390,7 @@ func (l *Log) indexFile(s *segment, name string) (*indexer, error) {
 	defer file.Close() //nolint:errcheck // read-only
 	r := l.newBatchReader(s, file, s.size, s.end)
 	defer r.close()
+	r.index = func() []indexEntry { return hints }
 	x := newIndexer(s.base, l.config.Load().IndexIntervalBytes)
 	if err := x.addAll(r, nil); err != nil {
 		return nil, fmt.Errorf("index segment %s: %w", s.file, err)

@@ -16,6 +16,26 @@ type splice struct {
 	base                int64
 	keepBelow, keepFrom int64
 	batches             []byte
+	// resumes has the new position of each batch that follows a damaged range. The old index may be all that ties it to a boundary.
+	resumes []indexEntry
+}
+
+// findResumes reads the whole old file, which also makes all its damaged ranges known.
+func (s *splice) findResumes(r *batchReader) error {
+	var previous boundary
+	_, err := r.skipDamage(func(h *record.Header, pos int64) error {
+		followsRange := previous != boundary{pos, h.BaseOffset}
+		previous = boundaryAfter(h, pos)
+		kept := pos < s.keepBelow || pos >= s.keepFrom
+		if pos >= s.keepFrom {
+			pos += s.keepBelow + int64(len(s.batches)) - s.keepFrom
+		}
+		if followsRange && kept {
+			s.resumes = append(s.resumes, indexEntry{uint32(h.LastOffset() - s.base), uint32(pos)})
+		}
+		return nil
+	})
+	return err
 }
 
 // sealRange returns the segment of a range, after a roll if it was the active one. The caller holds maintenanceMu.
@@ -46,7 +66,7 @@ func (l *Log) rewriteRange(d DamagedRange, p *patch) error {
 	r := l.batches(v, i, source.f)
 	defer r.close()
 	plan := planSplice(r, d, p)
-	if err := l.prepareSplice(r, old, d, p, plan); err != nil {
+	if err := l.prepareSplice(r, old, d, p, &plan); err != nil {
 		return err
 	}
 	next := l.foundSegment(plan.base, plan.keepBelow+int64(len(plan.batches))+old.size-plan.keepFrom)
@@ -54,7 +74,7 @@ func (l *Log) rewriteRange(d DamagedRange, p *patch) error {
 	if err := l.writeSplice(source.f, old, next, plan); err != nil {
 		return errors.Join(wrapNoSpace(err), l.dir.fs.RemoveAll(next.file+repairedSuffix))
 	}
-	return l.installSplice(old, next, d)
+	return l.installSplice(old, next, d, plan.resumes)
 }
 
 // planSplice decides where a patch goes. r reads the damaged segment.
@@ -78,9 +98,9 @@ func planSplice(r *batchReader, d DamagedRange, p *patch) splice {
 }
 
 // prepareSplice saves what the new file must not lose, and records what a restart has to check.
-func (l *Log) prepareSplice(r *batchReader, old *segment, d DamagedRange, p *patch, plan splice) error {
+func (l *Log) prepareSplice(r *batchReader, old *segment, d DamagedRange, p *patch, plan *splice) error {
 	if plan.base == old.base { // the copy accepts read errors only in known ranges
-		if _, err := r.skipDamage(func(*record.Header, int64) error { return nil }); err != nil {
+		if err := plan.findResumes(r); err != nil {
 			return err
 		}
 	} else if old.aborted > 0 {
@@ -143,7 +163,7 @@ func (l *Log) writeSplice(source io.ReaderAt, old, next *segment, plan splice) (
 }
 
 // installSplice puts next in the place of old or, if it begins later, after it.
-func (l *Log) installSplice(old, next *segment, d DamagedRange) error {
+func (l *Log) installSplice(old, next *segment, d DamagedRange, resumes []indexEntry) error {
 	segs := []*segment{next}
 	switch {
 	case next.base == old.base:
@@ -153,7 +173,7 @@ func (l *Log) installSplice(old, next *segment, d DamagedRange) error {
 		front.end = next.base
 		segs = []*segment{&front, next}
 	}
-	x, err := l.indexFile(next, next.file+repairedSuffix)
+	x, err := l.indexFile(next, next.file+repairedSuffix, resumes)
 	if err != nil {
 		return err
 	}

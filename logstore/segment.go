@@ -254,7 +254,12 @@ func (x *indexer) full() bool { return len(x.index) >= indexEntryMax || len(x.ti
 // any range between them.
 func (x *indexer) addAll(r *batchReader, each func(h *record.Header, pos int64)) error {
 	r.recheck = true
+	previousEnd := r.at.pos
 	skipped, err := r.skipDamage(func(h *record.Header, pos int64) error {
+		if followsRange := pos != previousEnd; followsRange {
+			x.since = x.interval + 1 // its entry keeps the end of the range known
+		}
+		previousEnd = pos + h.Size()
 		x.add(h, pos)
 		if each != nil {
 			each(h, pos)
