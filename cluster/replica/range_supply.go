@@ -34,19 +34,23 @@ func (m *Manager) SupplyBatches(q partition.RepairRequest) partition.RepairRespo
 	return partition.RepairResponse{Status: partition.CopyUnknown}
 }
 
-// supplyBelowStart serves a request for deleted offsets. The batch that holds the log start offset may hold them too, and giving up only
-// its front would leave no place for the rest.
+// supplyBelowStart serves a request for deleted offsets. The batch that holds the log start offset may hold some of them too, and giving
+// up only its front would leave no place for the rest.
 func (m *Manager) supplyBelowStart(q partition.RepairRequest, start int64) partition.RepairResponse {
-	if start < q.End {
-		rest := q
-		rest.From = start
-		r := m.SupplyBatches(rest)
-		first, err := record.ParseHeader(r.Batches)
-		if r.Status == partition.CopyUnknown || err == nil && first.BaseOffset <= q.From {
-			return r
-		}
+	absent := partition.RepairResponse{Status: partition.CopyAbsent, Next: start}
+	if start >= q.End {
+		return absent
 	}
-	return partition.RepairResponse{Status: partition.CopyAbsent, Next: start}
+	rest := q
+	rest.From = start
+	r := m.SupplyBatches(rest)
+	if first, err := record.ParseHeader(r.Batches); err == nil {
+		absent.Next = first.BaseOffset
+	}
+	if r.Status == partition.CopyUnknown || absent.Next <= q.From {
+		return r
+	}
+	return absent
 }
 
 // intactResponse adds a compaction state that is true of the batches even if a pass ran during the read: they are cleaned at least as

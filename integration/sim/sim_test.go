@@ -181,6 +181,7 @@ var corpus = []struct {
 	{"disks", 6320666518267827687, "a damaged log that rotted on between its inspection and its repair was never opened again"},
 	{"ranges", 5812087597856025908, "followers behind a damaged range never learned the log start offset that their repair needed"},
 	{"ranges", 1128, "the front of a batch was given up because a donor's log start offset lay inside it"},
+	{"ranges", 101648, "the same, with a batch that is not the first of the range"},
 	{"ranges", 101028, "a rewritten segment lost a known boundary, so two ranges and the intact batch between them became one"},
 	{"disks", 1935261043352795455, "a rotten offset in a header made a truncation take a committed record"},
 	{"log start", 144856005017965, "a log cut to its start kept a batch below it, and took no batch that begins there"},
