@@ -20,7 +20,8 @@ import (
 // Invariants of the repair of damaged ranges:
 //
 //   - R1: a verified read returns no damaged batch.
-//   - R2: no batch is given up while a replica's disk has an intact copy.
+//   - R2: no batch is given up while a replica's disk has an intact copy, except between two damaged headers: see the limits in
+//     docs/guarantees.md.
 //
 // All other invariants hold too, with the batches that were given up as empty ones.
 
@@ -149,13 +150,29 @@ func findBatch(files [][]byte, offset int64, epoch int32) []byte {
 	return nil
 }
 
+// betweenDamagedHeaders reports whether a segment has a damaged batch on each side of an offset whose header does not lead to the next.
+func betweenDamagedHeaders(b []byte, offset int64) bool {
+	var before, after bool
+	for len(b) >= record.HeaderSize {
+		h, err := record.NextBatch(b)
+		b = b[min(int64(len(b)), max(h.Size(), record.HeaderSize)):]
+		leadsToNext := h.Magic == record.CurrentMagic && len(b) >= record.HeaderSize && int64(binary.BigEndian.Uint64(b)) == h.EndOffset()
+		if err != nil && !leadsToNext {
+			before = before || h.BaseOffset < offset
+			after = after || h.BaseOffset > offset
+		}
+	}
+	return before && after
+}
+
 // checkGivenUp checks R2.
 func (w *World) checkGivenUp(r *metadata.LostRange) {
 	w.count("range given up")
 	for _, id := range w.head().Replicas {
 		n := w.node(id)
 		for offset := max(r.From, w.tier.deleted); offset < r.End; offset++ {
-			if len(findBatch(n.segmentFiles(partitionDir), offset, r.Epoch)) > record.HeaderSize {
+			files := slices.DeleteFunc(n.segmentFiles(partitionDir), func(b []byte) bool { return betweenDamagedHeaders(b, offset) })
+			if len(findBatch(files, offset, r.Epoch)) > record.HeaderSize {
 				w.fail("R2: offset %d of epoch %d is given up, but node %d has it", offset, r.Epoch, id)
 			}
 		}
