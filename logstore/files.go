@@ -30,6 +30,7 @@ const (
 	cleanerFile     = "cleaner-offset-checkpoint"
 	partitionFile   = "partition.metadata"
 	epochFile       = "leader-epoch-checkpoint"
+	epochSumFile    = "cordwood-epochs-crc"
 	stateFile       = "cordwood-state"
 	truncationFile  = "cordwood-cut" // exists during a truncation: see beginTruncation
 	damageFile      = "cordwood-damage"

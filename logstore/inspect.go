@@ -48,8 +48,8 @@ type Found struct {
 	detail      string // description of the corruption
 	// epochsLost means that the epoch file is unreadable: the epochs come from all batches of the log.
 	epochsLost bool
-	// epochsVerified means that it has the checksum of the clean shutdown record.
-	epochsVerified bool
+	// epochsIntact means that it matches epochSumFile, and epochsVerified that it is known to describe every batch.
+	epochsIntact, epochsVerified bool
 
 	shutdownIndexes string // see indexesChecksum
 
@@ -212,6 +212,7 @@ func (f *Found) readMetadata() error {
 		f.markEpochsLost()
 	}
 	f.onDisk = f.epochs
+	f.verifyEpochs()
 	return nil
 }
 
@@ -347,6 +348,9 @@ func (f *Found) scan(all bool) error {
 		if i >= from || f.checkTail(i) != corruptNone || f.gap(i+1) { // a segment with a corrupt tail is scanned from its start
 			err = f.scanOne(i)
 		} else if f.hosted && !f.epochsMatch(s) {
+			if f.epochsVerified { // then a batch is wrong
+				return f.scan(true)
+			}
 			f.markEpochsLost()
 			return f.scan(true)
 		}
@@ -360,7 +364,7 @@ func (f *Found) scan(all bool) error {
 }
 
 // epochsMatch reports whether the epoch file matches a segment whose tail was read but which is not scanned: its last batch must
-// have the epoch recorded in the file, and each epoch must begin with its first batch. The file has no checksum, and a wrong epoch
+// have the epoch recorded in the file, and each epoch must begin with its first batch. It may lack a checksum, and a wrong epoch
 // would make a follower keep or truncate the wrong records.
 func (f *Found) epochsMatch(s foundSegment) bool {
 	if f.epochs.at(f.end-1) != f.lastEpoch {

@@ -127,11 +127,15 @@ func (f *Found) epochsBeginAtZero() bool {
 // rejectForeignEpochs ends a scan that began at from before the first batch that contradicts the epoch file, if the file is more likely
 // right. Otherwise the batches would replace its epochs, and a misplaced block of another log would pass as intact.
 //
-// After a clean shutdown the file has a checksum. After a crash it counts only in a segment that is damaged anyway, and not against a
-// newer epoch than its last, which a power loss may have kept from it.
+// A file that is not verified counts only in a segment that is damaged anyway, and not against a newer epoch than its last, which a power
+// loss may have kept from it.
 func (f *Found) rejectForeignEpochs(i int, file io.ReaderAt, from boundary, r *scanResult) {
 	segmentDamaged := r.kind == corruptBatch || r.kind == corruptLength
 	if !f.hosted || f.epochsLost || !f.epochsVerified && !segmentDamaged {
+		return
+	}
+	scanned, _ := f.onDisk.replaced(r.epochs, r.end).truncateFromStart(f.state.start)
+	if slices.Equal(scanned, f.onDisk) {
 		return
 	}
 	c := f.verifier(i, file)

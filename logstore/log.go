@@ -357,5 +357,5 @@ func (l *Log) writeEpochs(es epochs, durable bool) error {
 	}
 	l.dirty.epochs, l.epochsUnwritten = !durable, false
 	l.epochs.Store(&es)
-	return nil
+	return l.writeEpochsChecksum(es)
 }

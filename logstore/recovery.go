@@ -119,7 +119,7 @@ func (l *Log) openFound(f *Found, plan RecoveryPlan) (err error) {
 		}
 		segs, size, end, es = []*segment{seg}, 0, start, nil
 	}
-	if err := l.openEpochs(es, f.onDisk, end); err != nil {
+	if err := l.openEpochs(es, f, end); err != nil {
 		return err
 	}
 	if segs[0].base > start { // an empty file holds the damaged range of the missing ones
@@ -204,15 +204,18 @@ func (l *Log) lowerRecoveredCheckpoint(f *Found, plan RecoveryPlan, hw int64) er
 }
 
 // openEpochs installs the epochs of a log that ends at end, and rewrites the file if it differs.
-func (l *Log) openEpochs(es, onDisk epochs, end int64) error {
+func (l *Log) openEpochs(es epochs, f *Found, end int64) error {
 	for len(es) > 0 && es[len(es)-1].start > end {
 		es = es[:len(es)-1]
 	}
-	if !slices.Equal(es, onDisk) {
+	if !slices.Equal(es, f.onDisk) {
 		return l.writeEpochs(es, true)
 	}
 	l.epochs.Store(&es)
-	return nil
+	if f.epochsIntact || len(es) == 0 {
+		return nil
+	}
+	return l.writeEpochsChecksum(es)
 }
 
 // firstToRebuild returns the first segment whose transaction index is rebuilt: the first that was scanned.

@@ -278,6 +278,19 @@ func TestRecoveryRejectsAnotherLogsBatchesOfAnotherEpoch(t *testing.T) {
 	}
 }
 
+func TestEpochChecksumExposesAForeignBatchThatFitsExactly(t *testing.T) {
+	for _, foreignEpoch := range []int32{0, 5} {
+		d, other := newTestDir(t), newTestDir(t).create(0, testConfig())
+		l := d.create(0, testConfig())
+		appendN(t, l, 2, 5)
+		appendN(t, other, foreignEpoch, 2)
+		editFile(t, d.mem, segmentPath(l.path, 0, logSuffix), func(b []byte) []byte { copy(b, readAll(t, other, 0, 4, 1<<20)); return b })
+		l = d.reopen(vfs.CrashKeep, 0, ProcessCrash, testConfig())[0]
+		require.Equal(t, [][2]int64{{0, 4}}, rangeOffsets(l), foreignEpoch)
+		require.Equal(t, epochs{{2, 0}}, *l.epochs.Load(), foreignEpoch)
+	}
+}
+
 func TestGivingUpCostsOnlyTheDamagedBatch(t *testing.T) {
 	d := newTestDir(t)
 	l := d.create(0, testConfig())

@@ -59,6 +59,11 @@ func TestRecoverySetsAsideWhatItCuts(t *testing.T) {
 	batches, err := l.Supply(BatchQuery{From: 10, End: 20, MaxBytes: 1 << 20})
 	require.NoError(t, err)
 	require.Equal(t, before[segmentName(10)+logSuffix], batches, "they still supply repairs")
+	for epoch, want := range []int64{4, 20} {
+		next, err := l.NextSetAside(BatchQuery{From: 2, End: 20, Epoch: int32(epoch)})
+		require.NoError(t, err)
+		require.Equal(t, want, next, "the first intact batch of epoch %d after the damaged one", epoch)
+	}
 
 	prefix := d.segmentBytes(l.path)
 	require.NoError(t, l.Salvage(0))

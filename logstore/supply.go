@@ -2,7 +2,6 @@ package logstore
 
 import (
 	"errors"
-	"io"
 	"slices"
 
 	"cordwood/logstore/record"
@@ -27,10 +26,6 @@ func (l *Log) Supply(q BatchQuery) (batches []byte, err error) {
 	})
 	if err == nil {
 		return batches, nil
-	}
-	// How far set-aside files were compacted is unknown.
-	if l.config.Load().Compact || l.Compacted().Whole > 0 {
-		return nil, err
 	}
 	batches, asideErr := l.supplyFromAside(q)
 	if asideErr != nil || len(batches) > 0 {
@@ -89,46 +84,65 @@ func (c *verifier) collect(at boundary, q BatchQuery) (batches []byte, err error
 	return batches, nil
 }
 
-func (l *Log) supplyFromAside(q BatchQuery) ([]byte, error) {
-	files, err := l.SetAsideFiles()
-	if err != nil {
-		return nil, err
+func (l *Log) supplyFromAside(q BatchQuery) (batches []byte, err error) {
+	holder := BatchQuery{From: q.From, End: q.From + 1, Epoch: q.Epoch}
+	err = l.searchSetAside(holder, func(c *verifier, at boundary) (err error) {
+		if len(batches) == 0 {
+			batches, err = c.collect(at, q)
+		}
+		return err
+	})
+	if len(batches) > 0 {
+		return batches, nil
 	}
-	for _, f := range slices.Backward(files) {
-		if q.From < f.Base || f.End != record.NoOffset && q.From >= f.End {
-			continue
-		}
-		file, err := l.dir.fs.Open(f.Path)
-		if err != nil {
-			return nil, err
-		}
-		batches, err := supplyFromFile(file, f, q)
-		if err := errors.Join(err, file.Close()); err != nil || len(batches) > 0 {
-			return batches, err
-		}
-	}
-	return nil, nil
+	return nil, err
 }
 
-func supplyFromFile(file io.ReaderAt, f SetAsideFile, q BatchQuery) ([]byte, error) {
+// NextSetAside returns the base offset of the first batch of q that the set-aside files can supply, or q.End if there is none.
+func (l *Log) NextSetAside(q BatchQuery) (int64, error) {
+	next := q.End
+	err := l.searchSetAside(q, func(_ *verifier, at boundary) error {
+		next = min(next, at.offset)
+		return nil
+	})
+	return next, err
+}
+
+// searchSetAside calls found for each set-aside file, newest first, with its first intact batch that has offsets of q.
+func (l *Log) searchSetAside(q BatchQuery, found func(c *verifier, at boundary) error) error {
+	if l.config.Load().Compact || l.Compacted().Whole > 0 {
+		return nil // how far those files were compacted is unknown
+	}
+	files, err := l.SetAsideFiles()
+	for _, f := range slices.Backward(files) {
+		overlaps := f.Base < q.End && (f.End == record.NoOffset || q.From < f.End)
+		if overlaps {
+			err = errors.Join(err, l.searchFile(f, q, found))
+		}
+	}
+	return err
+}
+
+func (l *Log) searchFile(f SetAsideFile, q BatchQuery, found func(c *verifier, at boundary) error) error {
+	file, err := l.dir.fs.Open(f.Path)
+	if err != nil {
+		return err
+	}
+	defer file.Close() //nolint:errcheck // read-only
 	c := newVerifier(file, f.Base, f.Bytes)
 	defer c.close()
-	for at, ok := (boundary{offset: f.Base}), true; ok && at.offset <= q.From && !c.atEnd(at); {
+	for at, ok := (boundary{offset: f.Base}), true; ok && at.offset < q.End && !c.atEnd(at); {
 		h, err := c.batchAt(at)
 		switch {
-		case err == nil && h.EndOffset() > q.From:
-			batches, err := c.collect(at, q)
-			if len(batches) > 0 {
-				return batches, nil
-			}
-			return nil, err
+		case err == nil && h.EndOffset() > q.From && h.LeaderEpoch == q.Epoch:
+			return found(&c, at)
 		case err == nil:
 			at = boundaryAfter(&h, at.pos)
 		case isDamage(err):
 			at, ok = c.resume(at)
 		default:
-			return nil, err
+			return err
 		}
 	}
-	return nil, nil
+	return nil
 }

@@ -24,21 +24,30 @@ func (m *Manager) SupplyBatches(q partition.RepairRequest) partition.RepairRespo
 	case err == nil:
 		return intactResponse(p.log, batches, before)
 	case provenDamaged:
-		return partition.RepairResponse{Status: partition.CopyDamaged, Next: damage.End}
+		return noCopyResponse(p.log, q, partition.CopyDamaged, damage.End)
 	case errors.Is(err, record.ErrOffsetOutOfRange) && q.From < start:
-		return m.supplyBelowStart(q, start)
+		return m.supplyBelowStart(p.log, q, start)
 	case errors.Is(err, record.ErrOffsetOutOfRange) && q.From >= p.log.HighWatermark():
 		// Below it the offset is committed in another epoch. The epochs of the damaged log may be wrong then, so that proves no loss.
-		return partition.RepairResponse{Status: partition.CopyAbsent, Next: q.End}
+		return noCopyResponse(p.log, q, partition.CopyAbsent, q.End)
 	}
 	return partition.RepairResponse{Status: partition.CopyUnknown}
 }
 
+// noCopyResponse states that the log has no intact batch below end. That holds only up to the next one in its set-aside files.
+func noCopyResponse(log *logstore.Log, q partition.RepairRequest, status partition.CopyStatus, end int64) partition.RepairResponse {
+	next, err := log.NextSetAside(logstore.BatchQuery{From: q.From, End: end, Epoch: q.Epoch})
+	if err != nil || next <= q.From {
+		return partition.RepairResponse{Status: partition.CopyUnknown}
+	}
+	return partition.RepairResponse{Status: status, Next: next}
+}
+
 // supplyBelowStart serves a request for deleted offsets. The batch that holds the log start offset may hold some of them too, and giving
 // up only its front would leave no place for the rest.
-func (m *Manager) supplyBelowStart(q partition.RepairRequest, start int64) partition.RepairResponse {
-	absent := partition.RepairResponse{Status: partition.CopyAbsent, Next: start}
-	if start >= q.End {
+func (m *Manager) supplyBelowStart(log *logstore.Log, q partition.RepairRequest, start int64) partition.RepairResponse {
+	absent := noCopyResponse(log, q, partition.CopyAbsent, start)
+	if start >= q.End || absent.Next < start {
 		return absent
 	}
 	rest := q

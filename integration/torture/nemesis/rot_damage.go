@@ -12,7 +12,7 @@ import (
 // The ways in which a damager changes a segment.
 const (
 	flippedBit      = iota
-	flippedValueBit // the workload's values are so short that a random bit is seldom in one
+	flippedValueBit // the workload's values are so short that a random bit is rarely in one
 	zeroedBlock
 	misplacedBlock // overwritten with a block of any log
 	damageWays
