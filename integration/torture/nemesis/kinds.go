@@ -231,5 +231,10 @@ func (s *Site) Nemesis(name string) (Nemesis, error) {
 	if k == nil {
 		return nil, fmt.Errorf("%w %q", ErrUnknown, name)
 	}
-	return k.make(base{s: s, kind: k}), nil
+	fault := k.make(base{s: s, kind: k})
+	switch fault.(type) {
+	case *power, *amnesia:
+		s.losesPower.Store(true)
+	}
+	return fault, nil
 }

@@ -54,7 +54,7 @@ func (r *rot) Start(ctx context.Context, rng *rand.Rand) ([]int, string, error) 
 		return ids, "", err
 	}
 	r.s.unscrubbed.Store(true)
-	d := &damager{rng: rng, disjoint: r.helical}
+	d := &damager{rng: rng, disjoint: r.helical, losesPower: r.s.losesPower.Load()}
 	err = d.damage(old)
 	what := fmt.Sprintf("flipped %d bits, zeroed %d blocks and misplaced %d in the logs of %s (%s)",
 		d.done[flippedBit]+d.done[flippedValueBit], d.done[zeroedBlock], d.done[misplacedBlock], formatNodes(ids), state)

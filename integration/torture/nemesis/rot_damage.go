@@ -23,9 +23,10 @@ const attemptsPerReplica = 4
 
 // damager damages random bytes of segments.
 type damager struct {
-	rng      *rand.Rand
-	disjoint bool // no offset is damaged twice
-	done     [damageWays]int
+	rng        *rand.Rand
+	disjoint   bool // no offset is damaged twice
+	losesPower bool // recovery may then be unable to verify leader epochs
+	done       [damageWays]int
 }
 
 // extent is the bytes [from, end) of a segment, and the batches that they touch.
@@ -39,17 +40,20 @@ func (e extent) sharesOffsets(other extent) bool {
 	return e.batches[0].BaseOffset < otherLast.EndOffset() && other.batches[0].BaseOffset < last.EndOffset()
 }
 
-// passesFor reports whether copying the extent over the target may leave a valid batch with the right offsets and epoch, but other records.
+// passesFor reports whether copying e over the target may leave a valid batch with the right offsets and epoch, but other records.
 // Either another log has such a batch, or both begin at the same byte of a header: the offset and the epoch then stay, and the checksum,
 // which covers neither, is replaced along with the records.
-func (e extent) passesFor(target extent) bool {
+func (d *damager) passesFor(e, target extent) bool {
 	const checksumEnd = 21
 	kept := target.from - target.batches[0].Pos
 	if 0 < kept && kept < checksumEnd && kept == e.from-e.batches[0].Pos {
 		return true
 	}
 	sameLog := filepath.Dir(e.batches[0].File) == filepath.Dir(target.batches[0].File)
-	return !sameLog && e.sharesOffsets(target) // in any epoch: a crash may follow, and recovery then cannot verify the epoch file
+	sharesEpoch := slices.ContainsFunc(e.batches, func(a ondisk.Batch) bool {
+		return slices.ContainsFunc(target.batches, func(b ondisk.Batch) bool { return a.LeaderEpoch == b.LeaderEpoch })
+	})
+	return !sameLog && e.sharesOffsets(target) && (sharesEpoch || d.losesPower)
 }
 
 // damage damages the given replicas of every partition.
@@ -69,7 +73,7 @@ func (d *damager) damage(partitions [][]replicaBatches) error {
 			target := d.drawBlock(replicas[i], size)
 			source := d.drawBlock(oneOf(d.rng, sources), size)
 			taken := d.disjoint && slices.ContainsFunc(damaged, target.sharesOffsets)
-			undetectable := way == misplacedBlock && source.passesFor(target)
+			undetectable := way == misplacedBlock && d.passesFor(source, target)
 			if taken || undetectable {
 				continue
 			}

@@ -32,6 +32,7 @@ type Site struct {
 	opt Options
 
 	unscrubbed atomic.Bool // segments were damaged since the last Scrub
+	losesPower atomic.Bool // some fault cuts the power
 
 	mu       sync.Mutex
 	busy     map[int]string // nodes whose process or disk a fault has taken, and the fault's name
