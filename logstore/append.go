@@ -321,24 +321,21 @@ func (l *Log) publishBatch(h *record.Header, b []byte) error {
 			txns = l.transactions()
 		}
 	}
-	recent := v.recent
-	if len(recent) >= batchesRecent {
-		recent = append(make([]batchPos, 0, batchesRecent), recent[batchesRecent/2:]...)
-	}
-	recent = append(recent, batchPos{h.BaseOffset, v.size})
 	next := *v
-	next.recent, next.index, next.times, next.txns = recent, l.idx.index, l.idx.times, txns
+	next.addRecent(h, v.size)
+	next.indexTail = l.idx.indexTail
+	next.txns = txns
 	next.size += h.Size()
 	next.end = h.EndOffset()
 	l.storeView(&next)
-	l.checkpointProducers(boundary{next.size, next.end})
+	l.addResumePointIfDue(&next)
 	if newDeadline {
 		l.reschedule()
 	}
 	if aborted {
 		return l.indexAborted()
 	}
-	return nil
+	return l.spillIndexesIfDue()
 }
 
 // indexAborted writes the newest aborted transaction into the active segment's transaction index. Lack of space or file

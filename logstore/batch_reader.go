@@ -5,7 +5,6 @@ import (
 	"io"
 	"io/fs"
 	"slices"
-	"sort"
 
 	"cordwood/logstore/record"
 	"cordwood/logstore/vfs"
@@ -20,8 +19,9 @@ type batchSource interface {
 type batchReader struct {
 	verifier
 	l        *Log
-	version  uint64 // of the segment
-	rewrites uint64 // see view
+	segment  *segment
+	tail     *indexTail // nil if all index entries are in the files
+	rewrites uint64     // see view
 	at       boundary
 	recheck  bool // read known ranges again instead of skipping them
 }
@@ -35,8 +35,9 @@ func (l *Log) newBatchReader(s *segment, file io.ReaderAt, size, end int64) *bat
 	c.epochs = *l.epochs.Load()
 	c.epochsFrom = max(state.start, state.gapsBelow)
 	c.maxBatch = max(c.maxBatch, int64(l.config.Load().MaxMessageBytes))
-	c.index = func() []indexEntry { return readIndex(l.dir.fs, s.sibling(indexSuffix)) }
-	return &batchReader{verifier: c, l: l, version: s.version, rewrites: l.rewrites.Load(), at: boundary{offset: s.base}}
+	r := &batchReader{verifier: c, l: l, segment: s, rewrites: l.rewrites.Load(), at: boundary{offset: s.base}}
+	r.index = func() []indexEntry { return l.wholeIndex(s, r.tail) }
+	return r
 }
 
 // batches reads segment i of a view. It needs no lock.
@@ -44,9 +45,7 @@ func (l *Log) batches(v *view, i int, file io.ReaderAt) *batchReader {
 	size, end := v.extent(i)
 	r := l.newBatchReader(v.segs[i], file, size, end)
 	r.rewrites = v.rewrites
-	if i == len(v.segs)-1 {
-		r.index = func() []indexEntry { return v.index }
-	}
+	r.tail = v.tailOf(i)
 	return r
 }
 
@@ -76,7 +75,7 @@ func readIndex(fsys vfs.FS, name string) []indexEntry {
 func (r *batchReader) next() (h record.Header, pos int64, err error) {
 	at := r.at
 	for _, d := range r.l.knownRanges() {
-		if !r.recheck && d.version == r.version && d.covers(at) {
+		if !r.recheck && d.version == r.segment.version && d.covers(at) {
 			r.at = d.after()
 			return h, at.pos, d
 		}
@@ -99,7 +98,7 @@ func (r *batchReader) next() (h record.Header, pos int64, err error) {
 	}
 	d := DamagedRange{
 		From: at.offset, End: r.at.offset, Unreadable: r.win.unreadable,
-		segment: r.base, version: r.version, pos: at.pos, limit: r.at.pos,
+		segment: r.base, version: r.segment.version, pos: at.pos, limit: r.at.pos,
 	}
 	r.l.noteRange(d)
 	return h, at.pos, d
@@ -172,16 +171,43 @@ func (r *batchReader) seek(offset int64) error {
 
 // skipToIndexed moves to the last indexed batch that is intact and ends at or below offset, if there is one.
 func (r *batchReader) skipToIndexed(offset int64) {
-	index := r.index()
-	n := sort.Search(len(index), func(i int) bool { return r.base+int64(index[i].rel) >= offset })
-	for _, e := range slices.Backward(index[:n]) {
-		pos := int64(e.pos)
-		h, err := r.header(pos)
-		if err == nil && h.LastOffset() == r.base+int64(e.rel) && r.checkCRC(&h, pos, pos+h.Size()) == nil {
-			r.at = boundary{pos, h.BaseOffset}
+	above := func(e indexEntry) bool { return r.base+int64(e.rel) >= offset }
+	e, err := r.l.searchOffsets(r.segment, r.tail, above)
+	if err == nil && e.pos == 0 {
+		return
+	}
+	if at, ok := r.indexed(e); ok {
+		r.at = at
+		return
+	}
+	for _, e := range slices.Backward(r.index()) {
+		if above(e) {
+			continue
+		}
+		if at, ok := r.indexed(e); ok {
+			r.at = at
 			return
 		}
 	}
+}
+
+// skipToTime moves to the batch of the last time index entry that is not above the target, and returns its header. All earlier batches
+// have lower timestamps. If there is no such entry, or its batch does not agree, ok is false and r has not moved.
+func (r *batchReader) skipToTime(above func(timeEntry) bool) (h record.Header, ok bool) {
+	e, ok, _ := r.l.searchTimes(r.segment, r.tail, above) // a scrub rebuilds an unreadable index
+	before, offset := r.at, r.base+int64(e.rel)
+	if !ok || offset < before.offset || offset >= r.end {
+		return h, false
+	}
+	err := r.seek(offset)
+	if err == nil {
+		h, err = r.headerAt(r.at)
+	}
+	if err != nil || h.LastOffset() != offset || h.MaxTimestamp != e.ts {
+		r.at = before
+		return h, false
+	}
+	return h, true
 }
 
 // missingFile stands for a segment file that has vanished. It is empty, so its offsets become a damaged range.

@@ -3,6 +3,7 @@ package logstore
 import (
 	"errors"
 	"fmt"
+	"slices"
 	"sync/atomic"
 	"time"
 
@@ -108,20 +109,11 @@ func (l *Log) dirtyRatio(wall time.Time) (ratio float64, due bool) {
 	safe := min(l.safePoint.Load(), end)
 	now := wall.UnixMilli()
 	maxLagApplies := cfg.MaxCompactionLagMS > 0 && cfg.MaxCompactionLagMS < now // otherwise no record can exceed the lag
-	var clean, dirty int64
+	clean, dirty := v.cleanAndDirty(from, end)
 	old := false
-	for i, seg := range v.segs[:len(v.segs)-1] {
-		switch {
-		case seg.end <= from:
-			clean += seg.size
-		case seg.end <= end:
-			firstDirty := dirty == 0
-			dirty += seg.size
-			if firstDirty && maxLagApplies {
-				first := l.firstTimestamp(v, i)
-				old = first != record.NoTimestamp && now-first > cfg.MaxCompactionLagMS
-			}
-		}
+	if dirty > 0 && maxLagApplies {
+		first := l.firstTimestamp(v, slices.IndexFunc(v.segs, func(seg *segment) bool { return seg.end > from && seg.size > 0 }))
+		old = first != record.NoTimestamp && now-first > cfg.MaxCompactionLagMS
 	}
 	if dirty > 0 {
 		ratio = float64(dirty) / float64(clean+dirty)
@@ -135,6 +127,18 @@ func (l *Log) dirtyRatio(wall time.Time) (ratio float64, due bool) {
 	horizonToSet := tombstonePassAllowed && s.firstWithoutHorizon > 0 && s.firstWithoutHorizon <= safe
 	horizonPassed := s.firstWithHorizon > 0 && s.firstWithHorizon <= safe && now >= s.horizon
 	return ratio, ratio > cfg.MinDirtyRatio || old || horizonToSet || horizonPassed
+}
+
+// cleanAndDirty returns the bytes of the sealed segments up to the offset cleaned, and of the others up to end.
+func (v *view) cleanAndDirty(cleaned, end int64) (clean, dirty int64) {
+	for _, s := range v.segs[:len(v.segs)-1] {
+		if s.end <= cleaned {
+			clean += s.size
+		} else if s.end <= end {
+			dirty += s.size
+		}
+	}
+	return clean, dirty
 }
 
 // firstTimestamp returns the max timestamp of the first batch in segment i that has one. Epoch markers have none.
@@ -166,7 +170,7 @@ func (d *Dir) CleanNext(eligible func(*Log) bool, throttle func(bytes int) error
 	var next *Log
 	maxRatio := -1.0
 	for _, l := range d.compactedLogs() {
-		if l.writable() != nil {
+		if l.writable() != nil || l.cleaning.Load() {
 			continue
 		}
 		if f := l.cleanFailure.Load(); f != nil && now.Before(f.next) {
@@ -228,6 +232,19 @@ func (d *Dir) CleanCounts() CleanCounts {
 		}
 	}
 	return c
+}
+
+// CleanBacklog returns the uncompacted bytes of the logs that exceed their dirty ratio. It reads no file.
+func (d *Dir) CleanBacklog() (bytes int64) {
+	wall := d.expiryTime()
+	for _, l := range d.compactedLogs() {
+		cfg, v := l.config.Load(), l.view.Load()
+		clean, dirty := v.cleanAndDirty(l.Compacted().Cleaned, l.cleanable(v, l.hw.Load(), cfg, wall))
+		if float64(dirty) > cfg.MinDirtyRatio*float64(clean+dirty) {
+			bytes += dirty
+		}
+	}
+	return bytes
 }
 
 // CleanResult is the result of a compaction pass.

@@ -5,55 +5,90 @@ import (
 	"math/bits"
 )
 
-// keySlots bounds the keys of one pass: 24 bytes per slot, so 48 MiB. A log with more keys is cleaned in several passes.
-const keySlots = 1 << 21
+const (
+	defaultKeyMapBytes = 48 << 20
+	keySlotBytes       = 24
+	minKeySlots        = 16
+	keyMapGrowth       = 4 // so the old slots add a quarter to the memory while a map grows
+)
 
 // offsetMap maps keys to their latest offsets. It stores a 128-bit hash instead of the key: a collision is less likely than a
-// hardware failure.
+// hardware failure. It grows with the keys up to a limit; a log with more is cleaned in several passes.
 type offsetMap struct {
-	seeds [2]maphash.Seed
-	slots []keySlot // a power of two
-	used  int
+	seeds    [2]maphash.Seed
+	slots    []keySlot
+	maxSlots int
+	used     int
 }
 
+type keyHash [2]uint64
+
 type keySlot struct {
-	hash   [2]uint64
+	hash   keyHash
 	offset int64 // plus one; 0: the slot is free
 }
 
-// newOffsetMap returns a map for about n records.
-func newOffsetMap(n int64) *offsetMap {
-	n = min(n, keySlots)
-	size := min(max(1<<bits.Len64(uint64(n+n/2)), 16), keySlots)
-	return &offsetMap{seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, slots: make([]keySlot, size)}
+// newOffsetMap returns a map for at most so many keys and bytes.
+func newOffsetMap(keys, maxBytes int64) *offsetMap {
+	slots := maxBytes / keySlotBytes
+	if keys < slots {
+		slots = min(slots, keys+keys/2)
+	}
+	m := &offsetMap{seeds: [2]maphash.Seed{maphash.MakeSeed(), maphash.MakeSeed()}, maxSlots: max(int(slots), minKeySlots)}
+	m.grow()
+	return m
 }
 
-func (m *offsetMap) find(key []byte) *keySlot {
-	hash := [2]uint64{maphash.Bytes(m.seeds[0], key), maphash.Bytes(m.seeds[1], key)}
-	mask := uint64(len(m.slots) - 1)
-	for i := hash[0] & mask; ; i = (i + 1) & mask {
-		if s := &m.slots[i]; s.offset == 0 || s.hash == hash {
-			s.hash = hash
-			return s
+// grow moves to the next size from which repeated growth ends exactly at maxSlots.
+func (m *offsetMap) grow() {
+	old, size := m.slots, m.maxSlots
+	for size/keyMapGrowth > max(len(old), minKeySlots) {
+		size /= keyMapGrowth
+	}
+	m.slots = make([]keySlot, size)
+	for _, s := range old {
+		if s.offset != 0 {
+			*m.find(s.hash) = s
 		}
 	}
 }
 
+func (m *offsetMap) hash(key []byte) keyHash {
+	return keyHash{maphash.Bytes(m.seeds[0], key), maphash.Bytes(m.seeds[1], key)}
+}
+
+// find returns the slot that has a hash, or the free one that would get it. Slots are in hash order, so grow writes sequentially.
+func (m *offsetMap) find(hash keyHash) *keySlot {
+	i, _ := bits.Mul64(hash[0], uint64(len(m.slots)))
+	for m.slots[i].offset != 0 && m.slots[i].hash != hash {
+		i++
+		if i == uint64(len(m.slots)) {
+			i = 0
+		}
+	}
+	return &m.slots[i]
+}
+
+func (m *offsetMap) crowded() bool { return m.used >= len(m.slots)/4*3 }
+
 // put records a key's latest offset. It returns false if the map is full.
 func (m *offsetMap) put(key []byte, offset int64) bool {
-	s := m.find(key)
+	if m.crowded() && len(m.slots) < m.maxSlots {
+		m.grow()
+	}
+	hash := m.hash(key)
+	s := m.find(hash)
 	if s.offset == 0 {
-		if m.used >= len(m.slots)/4*3 {
+		if m.crowded() {
 			return false
 		}
 		m.used++
 	}
-	s.offset = offset + 1
+	*s = keySlot{hash, offset + 1}
 	return true
 }
 
 // superseded reports whether a key has a newer record than the one at offset.
 func (m *offsetMap) superseded(key []byte, offset int64) bool {
-	s := m.find(key)
-	return s.offset > offset+1
+	return m.find(m.hash(key)).offset > offset+1
 }

@@ -1,6 +1,7 @@
 package logstore
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 	"math"
@@ -60,7 +61,7 @@ func (p *pass) run() error {
 	if err := p.readTransactions(v); err != nil {
 		return err
 	}
-	if err := p.readKeys(v); err != nil {
+	if err := p.readKeys(v, cmp.Or(l.dir.opt.KeyMapBytes, defaultKeyMapBytes)); err != nil {
 		return err
 	}
 	// A newer value must be durable before the value that it supersedes is removed.
@@ -169,10 +170,10 @@ func (p *pass) isAborted(h *record.Header) bool {
 }
 
 // readKeys finds the newest record of every key since the last pass. If there are too many it lowers upto.
-func (p *pass) readKeys(v *view) error {
+func (p *pass) readKeys(v *view, maxBytes int64) error {
 	from := max(p.l.state.Load().cleaned, v.start)
-	p.newest = newOffsetMap(max(0, p.upto-from))
-	full := false
+	p.newest = newOffsetMap(max(0, p.upto-from), maxBytes)
+	end := p.upto
 	for i, s := range v.segs[:len(v.segs)-1] {
 		if s.end <= from || s.base >= p.upto {
 			continue
@@ -192,21 +193,26 @@ func (p *pass) readKeys(v *view) error {
 				}
 				if stored := p.newest.put(r.Key, r.Offset); !stored {
 					p.upto = h.BaseOffset
-					full = true
-					return nil
+					return errKeyMapFull
 				}
 			}
 			return nil
 		})
-		if err != nil {
+		if err != nil && !errors.Is(err, errKeyMapFull) {
 			return err
 		}
 	}
-	if full && p.upto <= from {
-		return fmt.Errorf("the batch at offset %d has more than %d keys", p.upto, keySlots/4*3)
+	if p.upto == end || p.upto > from {
+		return nil
 	}
-	return nil
+	if maxBytes < defaultKeyMapBytes { // a low limit must not stop compaction
+		p.upto = end
+		return p.readKeys(v, defaultKeyMapBytes)
+	}
+	return fmt.Errorf("the batch at offset %d has more than %d keys", p.upto, p.newest.used)
 }
+
+var errKeyMapFull = errors.New("the key map is full")
 
 // forEachBatch calls f for each batch of a sealed segment.
 func (p *pass) forEachBatch(v *view, i int, f func(h *record.Header, b []byte) error) error {
@@ -240,6 +246,12 @@ func (p *pass) forEachBatch(v *view, i int, f func(h *record.Header, b []byte) e
 
 // rewrite replaces a group of segments with one that holds their retained records.
 func (p *pass) rewrite(v *view, group []*segment) (err error) {
+	var size int64
+	for _, s := range group {
+		size += s.size
+	}
+	p.l.dir.cleaningBytes.Add(size)
+	defer p.l.dir.cleaningBytes.Add(-size)
 	if p.out, err = newCleanedSegment(p.l, group); err != nil {
 		return p.wrapIfChanged(group, err)
 	}

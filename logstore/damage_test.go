@@ -428,6 +428,7 @@ func TestDamageBetweenInspectionAndOpeningBecomesARange(t *testing.T) {
 	for _, again := range []bool{false, true} {
 		mem := b.mem.Crash(vfs.CrashKeep, 0)
 		_, _, f := b.inspect(t, mem)
+		require.NoError(t, mem.RemoveAll(path.Join(f.path, resumeFile))) // so that opening reads the segment
 		editFile(t, mem, b.file(last, logSuffix), func(b []byte) []byte { clear(b[:record.HeaderSize]); return b })
 		if again {
 			var err error

@@ -80,6 +80,10 @@ type DirOptions struct {
 	OpenFiles int
 	// ActiveFiles limits the idle active segment files that are kept open; 0 means no limit.
 	ActiveFiles int
+	// SyncWorkers is how many logs CloseClean flushes at the same time; 0 means 1.
+	SyncWorkers int
+	// KeyMapBytes limits the memory in which one compaction pass holds its keys; 0 means 48 MiB.
+	KeyMapBytes int64
 	Logger      *slog.Logger
 	Now         func() time.Time
 	// Clock supplies the times for expiry and its stamps. If it is nil, Wall and Uptime do.
@@ -133,6 +137,7 @@ type Dir struct {
 	sets     logSets
 	counts   cleanCounts
 
+	cleaningBytes atomic.Int64 // of the segments that all compaction passes are rewriting
 	producerLimit producerLimit
 
 	filesMu         sync.Mutex

@@ -21,7 +21,7 @@ func (d *Dir) Checkpoint() error {
 	}
 	changed := d.schedule.takeChanged()
 	for i, l := range changed {
-		if err := l.flushSealed(); err != nil && !errors.Is(err, record.ErrClosed) {
+		if err := errors.Join(l.checkpointResumePoints(), l.flushSealed()); err != nil && !errors.Is(err, record.ErrClosed) {
 			for _, l := range changed[i:] {
 				l.markChanged()
 			}

@@ -4,6 +4,8 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"sync"
+	"sync/atomic"
 
 	"cordwood/logstore/record"
 )
@@ -55,20 +57,40 @@ func (d *Dir) finalize(ctx context.Context) (session, error) {
 	s.Clean, s.Logs = true, []sessionLog{}
 	logs := d.Logs()
 	slices.SortFunc(logs, func(a, b *Log) int { return a.tp.compare(b.tp) })
-	for _, l := range logs {
+	entries := make([]sessionLog, len(logs))
+	errs := d.forEachLog(logs, func(i int) (err error) {
 		if err := ctx.Err(); err != nil {
+			return err
+		}
+		entries[i], err = logs[i].finalize()
+		return err
+	})
+	for i, err := range errs {
+		if err == nil {
+			s.Logs = append(s.Logs, entries[i])
+		} else if !errors.Is(err, record.ErrClosed) {
 			return s, err
 		}
-		entry, err := l.finalize()
-		if errors.Is(err, record.ErrClosed) {
-			continue
-		}
-		if err != nil {
-			return s, err
-		}
-		s.Logs = append(s.Logs, entry)
 	}
 	return s, nil
+}
+
+// forEachLog calls do with the index of each log, SyncWorkers at a time, and returns its results.
+func (d *Dir) forEachLog(logs []*Log, do func(i int) error) []error {
+	errs := make([]error, len(logs))
+	var next atomic.Int64
+	work := func() {
+		for i := int(next.Add(1)) - 1; i < len(logs); i = int(next.Add(1)) - 1 {
+			errs[i] = do(i)
+		}
+	}
+	var others sync.WaitGroup
+	for range min(d.opt.SyncWorkers, len(logs)) - 1 {
+		others.Go(work)
+	}
+	work()
+	others.Wait()
+	return errs
 }
 
 // finalize stops appends, writes the indexes and producer snapshot, and flushes.
@@ -82,11 +104,11 @@ func (l *Log) finalize() (entry sessionLog, err error) {
 	}
 	l.finalized.Store(true)
 	v := l.view.Load()
+	if l.worthResumePoint(v.size, chunkSize) {
+		l.addResumePoint(v)
+	}
 	l.idx.addTime()
 	entry = sessionLog{Topic: l.tp.topic, TopicID: l.id.Topic, Partition: l.id.Partition, End: v.end, Size: v.sealed + v.size}
-	if known := l.indexesOf(v, len(v.segs)-1); len(known.index) > 0 {
-		entry.Indexes = indexesChecksum(encodeIndex(l.idx.index), encodeTimeIndex(l.idx.times))
-	}
 	err = l.writeIndexes(v.active(), &l.idx)
 	if err == nil {
 		err = l.repairTxnIndex()
@@ -99,6 +121,9 @@ func (l *Log) finalize() (entry sessionLog, err error) {
 	}
 	l.mu.Unlock()
 	if err != nil {
+		return entry, err
+	}
+	if err := l.storeResumePoints(); err != nil {
 		return entry, err
 	}
 	if _, err := l.flush(false); err != nil {

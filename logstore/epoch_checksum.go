@@ -12,7 +12,7 @@ import (
 
 // writeEpochsChecksum records the content of the epoch file. The caller holds mu, or the log is not open yet.
 func (l *Log) writeEpochsChecksum(es epochs) error {
-	return l.dir.failIfOffline(l.writeEntry(l.file(epochSumFile), 0, []byte(checksum(encodeEpochs(es)))))
+	return l.dir.failIfOffline(writeFileAt(l.dir.fs, l.file(epochSumFile), 0, []byte(checksum(encodeEpochs(es)))))
 }
 
 // failIfOffline handles the error of a write that nothing depends on. A lack of space or file descriptors does not fail its caller.

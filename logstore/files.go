@@ -34,6 +34,7 @@ const (
 	stateFile       = "cordwood-state"
 	truncationFile  = "cordwood-cut" // exists during a truncation: see beginTruncation
 	damageFile      = "cordwood-damage"
+	resumeFile      = "cordwood-resume"
 	scrubFile       = "cordwood-scrub"
 	repairedSuffix  = ".repaired" + tmpSuffix // a segment that a repair writes
 	logSuffix       = ".log"
@@ -86,6 +87,38 @@ func replaceFile(fsys vfs.FS, name string, data []byte, sync bool) error {
 		return syncDir(fsys, path.Dir(name))
 	}
 	return nil
+}
+
+// writeFileAt writes into a file, which it creates if necessary.
+func writeFileAt(fsys vfs.FS, name string, pos int64, data []byte) error {
+	f, err := fsys.OpenReadWrite(name)
+	if err != nil {
+		return err
+	}
+	_, err = f.WriteAt(data, pos)
+	return errors.Join(err, f.Close())
+}
+
+func truncateFile(fsys vfs.FS, name string, size int64) error {
+	f, err := fsys.OpenExisting(name)
+	if err != nil {
+		return err
+	}
+	return errors.Join(f.Truncate(size), f.Close())
+}
+
+// withFile opens a file for the duration of read.
+func withFile(fsys vfs.FS, name string, read func(f vfs.File, size int64) error) error {
+	f, err := fsys.Open(name)
+	if err != nil {
+		return err
+	}
+	defer f.Close() //nolint:errcheck // read-only
+	size, err := f.Size()
+	if err != nil {
+		return err
+	}
+	return read(f, size)
 }
 
 // syncError marks a failed fsync. Whatever its cause, nothing may be assumed about the bytes, and it is never retried.

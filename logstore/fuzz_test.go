@@ -40,7 +40,7 @@ func FuzzIndex(f *testing.F) {
 			t.Fatalf("%x read as %v", b, es)
 		}
 		for _, e := range es {
-			if got, found := floorEntry(es, e.rel); !found || got != e {
+			if got, found := searchIndex(es, func(at indexEntry) bool { return at.rel > e.rel }); !found || got != e {
 				t.Fatalf("floor of %d is %v", e.rel, got)
 			}
 			got, found, err := searchIndexFile(bytes.NewReader(b), int64(len(encodeIndex(es))), func(at indexEntry) bool { return at.rel > e.rel })
@@ -62,7 +62,11 @@ func FuzzTimeIndex(f *testing.F) {
 			t.Fatalf("%x read as %v", b, es)
 		}
 		for i, e := range es {
-			if got, found := floorTime(es, e.ts); found != (i > 0) || found && got != es[i-1] {
+			above := func(at timeEntry) bool { return at.ts >= e.ts }
+			if got, found, err := searchTimeFile(bytes.NewReader(b), int64(len(b)), above); err != nil || found && above(got) {
+				t.Fatalf("the search for %v in the file returns %v, %v", e, got, err)
+			}
+			if got, found := searchIndex(es, above); found != (i > 0) || found && got != es[i-1] {
 				t.Fatalf("floor below %d is %v", e.ts, got)
 			}
 		}

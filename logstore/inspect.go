@@ -13,6 +13,7 @@ import (
 	"syscall"
 
 	"cordwood/logstore/record"
+	"cordwood/logstore/vfs"
 )
 
 // Found is an inspected partition directory that has not been modified. PlanRecovery decides how to recover it, and Open executes
@@ -50,8 +51,6 @@ type Found struct {
 	epochsLost bool
 	// epochsIntact means that it matches epochSumFile, and epochsVerified that it is known to describe every batch.
 	epochsIntact, epochsVerified bool
-
-	shutdownIndexes string // see indexesChecksum
 
 	// See inspect_damage.go.
 	shutdownEnd int64   // log end offset of the clean shutdown record; NoOffset if the files do not have its size
@@ -114,7 +113,6 @@ func (d *Dir) inspect(name string, tp topicPartition, shutdown *sessionLog) (*Fo
 		}
 	}
 	f.clean = true
-	f.shutdownIndexes = shutdown.Indexes
 	f.stopPos = f.segs[len(f.segs)-1].size
 	return f, nil
 }
@@ -270,7 +268,7 @@ func (f *Found) checkTail(i int) corruption {
 		f.end = s.base
 		return corruptNone
 	}
-	from := f.lastIndexed(s)
+	from := f.lastIndexed(s, math.MaxInt64)
 	for {
 		end, epoch, kind := checkTailFrom(file, s, from)
 		if kind == corruptNone || from.pos == 0 {
@@ -303,27 +301,37 @@ func checkTailFrom(file io.ReaderAt, s foundSegment, from indexEntry) (end int64
 	return end, epoch, kind
 }
 
-// lastIndexed returns the last index entry that points into the segment, or the zero entry.
-func (f *Found) lastIndexed(s foundSegment) indexEntry {
-	b, err := readFile(f.dir.fs, segmentPath(f.path, s.base, indexSuffix), indexBytesMax)
-	if err != nil {
-		return indexEntry{}
-	}
-	es, _ := decodeIndex(b)
-	for i := len(es) - 1; i >= 0; i-- {
-		if int64(es[i].pos) < s.size {
-			return es[i]
+// lastIndexed returns the last index entry that points into the segment and is below an offset, or the zero entry.
+func (f *Found) lastIndexed(s foundSegment, below int64) (e indexEntry) {
+	above := func(e indexEntry) bool { return int64(e.pos) >= s.size || s.base+int64(e.rel) >= below }
+	_ = withFile(f.dir.fs, segmentPath(f.path, s.base, indexSuffix), func(file vfs.File, size int64) (err error) { // it is only a hint
+		e, _, err = searchIndexFile(file, size, above)
+		return err
+	})
+	return e
+}
+
+// scanStart returns an intact batch of segment i that is shortly below the recovery point, or else the segment's start. Only the batches
+// could confirm an epoch file without a checksum.
+func (f *Found) scanStart(i int, file io.ReaderAt, recoveryPoint int64) boundary {
+	s := f.segs[i]
+	if f.epochsIntact && recoveryPoint > s.base {
+		c := f.verifier(i, file)
+		defer c.close()
+		if at, ok := c.indexed(f.lastIndexed(s, recoveryPoint)); ok && at.pos >= chunkSize { // less would save no read
+			return at
 		}
 	}
-	return indexEntry{}
+	return boundary{offset: s.base}
 }
 
 // scan validates every batch from the recovery point on, as an unclean restart requires. For earlier segments it checks only the
 // tails and contiguity. If all is set, it validates every batch.
 func (f *Found) scan(all bool) error {
-	from := 0
+	from, recoveryPoint := 0, int64(0)
 	if !all && !f.epochsLost {
-		for from < len(f.segs)-1 && f.segs[from+1].base <= f.checkpoint.flushed {
+		recoveryPoint = f.checkpoint.flushed
+		for from < len(f.segs)-1 && f.segs[from+1].base <= recoveryPoint {
 			from++
 		}
 	}
@@ -345,8 +353,8 @@ func (f *Found) scan(all bool) error {
 		}
 		var err error
 		f.stopPos = s.size
-		if i >= from || f.checkTail(i) != corruptNone || f.gap(i+1) { // a segment with a corrupt tail is scanned from its start
-			err = f.scanOne(i)
+		if i >= from || f.checkTail(i) != corruptNone || f.gap(i+1) {
+			err = f.scanOne(i, recoveryPoint)
 		} else if f.hosted && !f.epochsMatch(s) {
 			if f.epochsVerified { // then a batch is wrong
 				return f.scan(true)
@@ -381,14 +389,8 @@ func (f *Found) epochsMatch(s foundSegment) bool {
 		return false
 	}
 	defer file.Close()
-	b, _ := readFile(f.dir.fs, segmentPath(f.path, s.base, indexSuffix), indexBytesMax) // without it all headers are read
-	index, _ := decodeIndex(b)
 	for _, e := range inside {
-		var from indexEntry
-		if e.start > s.base {
-			from, _ = floorEntry(index, uint32(e.start-s.base-1))
-		}
-		if !beginsEpoch(file, s.size, int64(from.pos), e) {
+		if !beginsEpoch(file, s.size, int64(f.lastIndexed(s, e.start).pos), e) {
 			return false
 		}
 	}
@@ -421,15 +423,15 @@ func (f *Found) gap(i int) bool {
 	return base < f.end || base > f.end && f.end >= f.gapsBelow
 }
 
-// scanOne checks every batch of segment i. It stops at damage that it cannot step over, and sets kind.
-func (f *Found) scanOne(i int) error {
+// scanOne checks the batches of segment i from the recovery point on. It stops at damage that it cannot step over, and sets kind.
+func (f *Found) scanOne(i int, recoveryPoint int64) error {
 	s := f.segs[i]
 	file, err := f.dir.fs.Open(segmentPath(f.path, s.base, logSuffix))
 	if err != nil {
 		return fmt.Errorf("open segment: %w", err)
 	}
 	defer file.Close()
-	for at, ok := (boundary{offset: s.base}), true; ok; {
+	for at, ok := f.scanStart(i, file, recoveryPoint), true; ok; {
 		before := f.epochs.at(at.offset - 1)
 		if at.offset == f.state.start {
 			before = f.state.startEpoch

@@ -118,6 +118,7 @@ type Log struct {
 	config          atomic.Pointer[LogConfig]
 	changed         atomic.Bool // queued for the next checkpoint: see markChanged
 
+	resumeUnstored   atomic.Bool  // resumeFile lacks a point
 	countedProducers atomic.Int64 // this log's part of Dir.ProducerStates
 
 	damage   damageTracker
@@ -136,18 +137,18 @@ type Log struct {
 	lastCleanAt  atomic.Int64 // when the last pass began, or the log was opened; Unix milliseconds
 	cleanFailure atomic.Pointer[cleanFailure]
 
-	mu                  sync.Mutex
-	idx                 indexer      // of the active segment
-	firstTS             int64        // max timestamp of the active segment's first batch; NoTimestamp if there is none
-	firstAppendAt       time.Time    // of the active segment; estimated after a restart
-	aborted             []AbortedTxn // of the active segment; the view shows them to readers
-	txnIndexStale       bool         // the index file lacks some of aborted
-	epochsUnwritten     bool         // the epoch file may differ from epochs, but only in epochs without records
-	producers           producers
-	producerCheckpoints []producerCheckpoint // oldest first
-	unsyncedSince       time.Time            // when the oldest byte that is not flushed was written
-	dirty               dirtyFiles
-	lastProducerSweep   time.Time
+	mu                sync.Mutex
+	idx               indexer      // of the active segment
+	firstTS           int64        // max timestamp of the active segment's first batch; NoTimestamp if there is none
+	firstAppendAt     time.Time    // of the active segment; estimated after a restart
+	aborted           []AbortedTxn // of the active segment; the view shows them to readers
+	txnIndexStale     bool         // the index file lacks some of aborted
+	epochsUnwritten   bool         // the epoch file may differ from epochs, but only in epochs without records
+	producers         producers
+	resumePoints      []resumePoint // oldest first; never changed in place
+	unsyncedSince     time.Time     // when the oldest byte that is not flushed was written
+	dirty             dirtyFiles
+	lastProducerSweep time.Time
 
 	due       time.Time // next maintenance deadline; guarded by schedule.mu
 	heapIndex int       // 1-based index in the deadline heap, 0 if unscheduled; guarded by schedule.mu

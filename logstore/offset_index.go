@@ -25,7 +25,7 @@ type indexEntry struct {
 // has a fraction of an entry; entries then holds what came before.
 func decodeIndex(b []byte) (entries []indexEntry, ok bool) {
 	for len(b) >= indexEntrySize {
-		e := indexEntry{rel: binary.BigEndian.Uint32(b), pos: binary.BigEndian.Uint32(b[4:])}
+		e := decodeIndexEntry(b)
 		if e == (indexEntry{}) {
 			return entries, true
 		}
@@ -48,45 +48,47 @@ func encodeIndex(entries []indexEntry) []byte {
 	return b
 }
 
-// floorEntry returns the last entry at or below rel; ok is false if there is none.
-func floorEntry(entries []indexEntry, rel uint32) (e indexEntry, ok bool) {
-	return searchIndex(entries, func(e indexEntry) bool { return e.rel > rel })
-}
-
 // searchIndex returns the last entry that is not above the target; ok is false if there is none.
-func searchIndex(entries []indexEntry, above func(indexEntry) bool) (e indexEntry, ok bool) {
+func searchIndex[E any](entries []E, above func(E) bool) (e E, ok bool) {
 	i := sort.Search(len(entries), func(i int) bool { return above(entries[i]) })
 	if i == 0 {
-		return indexEntry{}, false
+		return e, false
 	}
 	return entries[i-1], true
 }
 
-// searchIndexFile is searchIndex for a file of size bytes; it reads single entries.
+// searchIndexFile is searchIndex for a file of size bytes.
 func searchIndexFile(r io.ReaderAt, size int64, above func(indexEntry) bool) (e indexEntry, ok bool, err error) {
-	buf := getBuf(indexEntrySize)
+	return searchEntries(r, size, indexEntrySize, decodeIndexEntry, above)
+}
+
+// searchEntries is a binary search that reads single entries. A tail of zeros counts as above everything.
+func searchEntries[E any](r io.ReaderAt, size, entrySize int64, decode func([]byte) E, above func(E) bool) (e E, ok bool, err error) {
+	buf := getBuf(int(entrySize))
 	defer putBuf(buf)
-	n := int(size / indexEntrySize)
-	i := sort.Search(n, func(i int) bool {
-		if err != nil {
-			return true
+	b := (*buf)[:entrySize]
+	for low, high := int64(0), size/entrySize; low < high; {
+		middle := (low + high) / 2
+		if err := readFull(r, b, middle*entrySize); err != nil {
+			return e, ok, err
 		}
-		var at indexEntry
-		if at, err = readIndexEntry(r, i, *buf); err != nil {
-			return true
+		if isZero(b) || above(decode(b)) {
+			high = middle
+			continue
 		}
-		return at.pos == 0 || above(at) // the tail of zeros counts as above everything
-	})
-	if err != nil || i == 0 {
-		return indexEntry{}, false, err
+		e, ok = decode(b), true
+		low = middle + 1
 	}
-	e, err = readIndexEntry(r, i-1, *buf)
-	return e, err == nil, err
+	return e, ok, nil
+}
+
+func decodeIndexEntry(b []byte) indexEntry {
+	return indexEntry{rel: binary.BigEndian.Uint32(b), pos: binary.BigEndian.Uint32(b[4:])}
 }
 
 func readIndexEntry(r io.ReaderAt, i int, buf []byte) (indexEntry, error) {
 	if err := readFull(r, buf[:indexEntrySize], int64(i)*indexEntrySize); err != nil {
 		return indexEntry{}, err
 	}
-	return indexEntry{rel: binary.BigEndian.Uint32(buf), pos: binary.BigEndian.Uint32(buf[4:])}, nil
+	return decodeIndexEntry(buf), nil
 }

@@ -13,6 +13,7 @@ import (
 // it. From segment rebuild on, it also rebuilds the transaction indexes. complete is false if it had to step over a damaged range; then
 // CheckProducerState fails.
 func (l *Log) loadProducers(segs []*segment, size, end int64, rebuild int) (complete bool, err error) {
+	l.resumePoints = nil // they may be what was wrong
 	if err := l.loadAborted(segs, end, &rebuild); err != nil {
 		return false, err
 	}
@@ -20,12 +21,11 @@ func (l *Log) loadProducers(segs []*segment, size, end int64, rebuild int) (comp
 	if rebuild < len(segs) {
 		below = min(end, segs[rebuild].base)
 	}
-	state, from, err := l.newestProducerState(segs[0].base, below)
+	state, from, err := l.newestSnapshot(segs[0].base, below)
 	if err != nil {
 		return false, err
 	}
-	// A snapshot omits completed transactions, whose markers may be uncommitted. A truncation still has them in memory.
-	state.done = slices.Clone(l.producers.done[:countCommitted(l.producers.done, from)])
+	state.done = l.completedBelow(from)
 	l.producers = *state
 	l.txnUnknownBelow.Store(from)
 	rebuilt, skipped, err := l.replaySegments(&l.producers, segs, size, from, end)
@@ -46,6 +46,12 @@ func (l *Log) loadProducers(segs []*segment, size, end int64, rebuild int) (comp
 	return len(skipped) == 0, nil
 }
 
+// completedBelow returns the completed transactions whose markers are below an offset, but may be uncommitted. A snapshot omits them, and
+// a truncation still has them in memory.
+func (l *Log) completedBelow(offset int64) []completedTxn {
+	return slices.Clone(l.producers.done[:countCommitted(l.producers.done, offset)])
+}
+
 // recoverUncommittedMarkers finds the transactions whose markers lie between the high watermark and the loaded snapshot, so that they
 // hold the last stable offset. The log is not open yet.
 func (l *Log) recoverUncommittedMarkers() error {
@@ -54,7 +60,7 @@ func (l *Log) recoverUncommittedMarkers() error {
 	if hw >= l.txnUnknownBelow.Load() || !mayHaveMarkers {
 		return nil
 	}
-	older, from, err := l.newestSnapshot(v.segs[0].base, hw)
+	older, from, err := l.newestProducerState(v.segs[0].base, hw)
 	if err != nil {
 		return err
 	}
@@ -100,11 +106,17 @@ func (l *Log) replaySegments(
 		}
 		r := l.newBatchReader(s, file, n, next)
 		if s.active != nil { // then the caller holds mu, and has indexed it
-			r.index = func() []indexEntry { return l.idx.index }
+			r.tail = &l.idx.indexTail
 			r.skipToIndexed(from)
 		}
-		var ranges []DamagedRange
-		aborted[i], ranges, err = l.replayBatches(state, r, from)
+		replay := l.newProducerReplay(state, r)
+		ranges, err := r.skipDamage(func(h *record.Header, pos int64) error {
+			if h.BaseOffset < from {
+				return nil
+			}
+			return replay.apply(h, pos)
+		})
+		aborted[i] = replay.aborted
 		r.close()
 		_ = file.Close() // read-only
 		if err != nil {
@@ -115,30 +127,37 @@ func (l *Log) replaySegments(
 	return aborted, slices.DeleteFunc(skipped, func(d DamagedRange) bool { return d.End <= max(from, d.From) }), nil
 }
 
-// replayBatches applies a segment's batches, starting at offset from, to the producer state. Their append times are unknown, so producer
-// expiry counts from now.
-func (l *Log) replayBatches(state *producers, r *batchReader, from int64) (aborted []AbortedTxn, skipped []DamagedRange, err error) {
-	now, importedBelow := l.dir.wall().UnixMilli(), l.config.Load().ImportedBelow
-	skipped, err = r.skipDamage(func(h *record.Header, pos int64) error {
-		if h.BaseOffset < from || !h.HasProducer() {
-			return nil
-		}
-		var marker *txnMarker
-		if h.IsControl() {
-			batch, err := r.appendBatch(nil, h, pos)
-			if err != nil {
-				return err
-			}
-			if m, ok := parseTxnMarker(h, batch); ok {
-				marker = &m
-			}
-		}
-		if t, ok := state.applyBatch(h, marker, now, importedBelow); ok {
-			aborted = append(aborted, t)
-		}
+// producerReplay applies a segment's batches to a producer state. Their append times are unknown, so producer expiry counts from now.
+type producerReplay struct {
+	state         *producers
+	batches       *batchReader
+	now           int64
+	importedBelow int32
+	aborted       []AbortedTxn
+}
+
+func (l *Log) newProducerReplay(state *producers, batches *batchReader) *producerReplay {
+	return &producerReplay{state: state, batches: batches, now: l.dir.wall().UnixMilli(), importedBelow: l.config.Load().ImportedBelow}
+}
+
+func (r *producerReplay) apply(h *record.Header, pos int64) error {
+	if !h.HasProducer() {
 		return nil
-	})
-	return aborted, skipped, err
+	}
+	var marker *txnMarker
+	if h.IsControl() {
+		batch, err := r.batches.appendBatch(nil, h, pos)
+		if err != nil {
+			return err
+		}
+		if m, ok := parseTxnMarker(h, batch); ok {
+			marker = &m
+		}
+	}
+	if t, ok := r.state.applyBatch(h, marker, r.now, r.importedBelow); ok {
+		r.aborted = append(r.aborted, t)
+	}
+	return nil
 }
 
 // loadAborted reads the transaction indexes below segment rebuild, and lowers rebuild to the first corrupt one.

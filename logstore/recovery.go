@@ -132,7 +132,6 @@ func (l *Log) openFound(f *Found, plan RecoveryPlan) (err error) {
 	if err := l.checkSealed(segs, suspects); err != nil {
 		return err
 	}
-	rebuild := l.firstToRebuild(f, segs)
 	if !f.clean { // what the previous process wrote may be in memory only
 		l.dirty.epochs = l.dirty.epochs || len(f.onDisk) > 0
 		l.dirty.dirEntries = true
@@ -142,7 +141,7 @@ func (l *Log) openFound(f *Found, plan RecoveryPlan) (err error) {
 			return err
 		}
 	}
-	if err := l.reopenActive(segs, start, size, end, rebuild, l.indexesAtShutdown(f, segs[len(segs)-1], suspects)); err != nil {
+	if err := l.reopenFound(&view{segs: segs, start: start, end: end, size: size}, f, plan, suspects); err != nil {
 		return err
 	}
 	l.hw.Store(min(max(hw, start), end))
@@ -339,12 +338,11 @@ func (l *Log) foundSegment(base, size int64) *segment {
 func (l *Log) checkSealed(segs []*segment, suspects []int64) error {
 	for i, s := range segs[:len(segs)-1] {
 		s.end = segs[i+1].base
-		b, err := readFile(l.dir.fs, s.sibling(timeSuffix), smallFileMax)
-		times, ok := decodeTimeIndex(b)
-		if err == nil && ok && len(times) > 0 {
+		times, ok := lastTimes(l.dir.fs, s.sibling(timeSuffix))
+		if ok && len(times) > 0 {
 			s.maxTS = times[len(times)-1].ts
 		}
-		if err == nil && ok && (len(times) > 0 || s.size == 0) && l.indexLooksValid(s) && !slices.Contains(suspects, s.base) {
+		if ok && (len(times) > 0 || s.size == 0) && l.indexLooksValid(s) && !slices.Contains(suspects, s.base) {
 			continue
 		}
 		if err := l.rebuildIndexes(s); err != nil {

@@ -1,156 +1,229 @@
 package logstore
 
 import (
+	"bytes"
+	"errors"
 	"fmt"
 	"slices"
 	"sort"
 
 	"cordwood/logstore/record"
+	"cordwood/logstore/vfs"
 )
 
-// The indexes of the active segment and the producer state come from verified batches. After a clean shutdown or a truncation they are
-// known for nearly all of the segment, so only its last batches are read.
+// After a restart or a truncation, the state of the append path comes from resumeActive or, failing that, from scanActive. Both take the
+// next view with its segments, start, end and size, complete it and publish it. The caller holds mu, or the log is not open yet.
 
-// reopenActive computes the state of the append path from the segments. The last of them is open, size bytes long and
-// ends at end. It rebuilds the transaction indexes of segments from rebuild on. The caller holds mu, or the log is not
-// open yet.
-func (l *Log) reopenActive(segs []*segment, start, size, end int64, rebuild int, known knownIndexes) error {
-	s := segs[len(segs)-1]
+// scanActive reads the whole active segment. It rebuilds the transaction indexes of the segments from rebuild on.
+func (l *Log) scanActive(v *view, rebuild int) error {
+	s := v.active()
 	l.resetActive(s)
-	recent, err := l.indexActive(s, size, end, known)
-	if err != nil {
+	r := l.newBatchReader(s, s.active.f, v.size, v.end)
+	defer r.close()
+	if err := l.idx.addAll(r, v.addRecent); err != nil {
+		return fmt.Errorf("index segment %s: %w", s.file, err)
+	}
+	if hasGaps := l.checkIndexed(s) != nil; hasGaps {
+		v.recent = nil
+	}
+	if _, err := l.loadProducers(v.segs, v.size, v.end, rebuild); err != nil {
 		return err
+	}
+	return l.publishReopened(v)
+}
+
+func (l *Log) publishReopened(v *view) error {
+	s := v.active()
+	w := newWalker(s.active.f, 0, v.size)
+	defer w.close()
+	if first, _, err := w.next(); err == nil {
+		l.firstTS = first.MaxTimestamp // unverified, but it only decides when to roll
 	}
 	if info, err := l.dir.fs.Stat(s.file); err == nil {
 		l.firstAppendAt = info.ModTime()
 	}
-	if _, err := l.loadProducers(segs, size, end, rebuild); err != nil {
-		return err
-	}
-	l.producers.forgetDeleted(start)
+	l.producers.forgetDeleted(v.start)
 	l.countProducers()
-	v := &view{segs: segs, start: start, end: end, size: size, index: l.idx.index, times: l.idx.times, recent: recent,
-		txns: l.transactions(), rewrites: l.rewrites.Load()}
-	for _, s := range segs[:len(segs)-1] {
-		v.sealed += s.size
+	v.indexTail = l.idx.indexTail
+	v.txns = l.transactions()
+	v.rewrites = l.rewrites.Load()
+	for _, sealed := range v.segs[:len(v.segs)-1] {
+		v.sealed += sealed.size
 	}
 	l.storeView(v)
+	l.addResumePointIfDue(v)
+	return l.spillIndexesIfDue()
+}
+
+// resumeActive reads only the batches after the newest resume point. If that is impossible, it leaves v as it is and returns false.
+func (l *Log) resumeActive(v *view) (resumed bool, err error) {
+	s := v.active()
+	l.dropResumePoints(v.end)
+	n := len(l.resumePoints)
+	hasPoint := n > 0 && l.resumePoints[n-1].Segment == s.base
+	damaged := slices.ContainsFunc(l.knownRanges(), func(d DamagedRange) bool { return d.segment == s.base }) // a scan must find it again
+	if !hasPoint || damaged || l.CheckProducerState() != nil {
+		return false, nil
+	}
+	point := &l.resumePoints[n-1]
+	next := *v
+	state, err := l.replayFrom(point, &next)
+	if err != nil {
+		l.dir.logger.Info("cannot resume a segment: scanning it instead", "segment", s.file, "offset", point.End, "err", err)
+		return false, nil
+	}
+	if err := l.truncateIndexes(s, point, v.end); err != nil {
+		return false, l.dir.handleError(err)
+	}
+	l.resetActive(s)
+	l.idx = state.idx
+	l.producers = *state.producers
+	l.txnUnknownBelow.Store(point.End)
+	l.aborted = state.aborted
+	s.aborted = len(state.aborted)
+	s.expectTxnIndex(state.aborted)
+	if !slices.Equal(state.aborted, state.storedAborted) {
+		if err := l.storeAborted(s, state.aborted, true); err != nil {
+			return false, err
+		}
+	}
+	return true, l.publishReopened(&next)
+}
+
+// activeState is what the append path knows of the active segment.
+type activeState struct {
+	idx           indexer
+	producers     *producers
+	aborted       []AbortedTxn
+	storedAborted []AbortedTxn // in the transaction index
+}
+
+var errStalePoint = errors.New("the file has changed since the resume point")
+
+// replayFrom checks a point against the files, and applies the batches after it. It changes only v.
+func (l *Log) replayFrom(p *resumePoint, v *view) (state activeState, err error) {
+	s := v.active()
+	r := l.newBatchReader(s, s.active.f, v.size, v.end)
+	defer r.close()
+	r.at = p.boundary()
+	last, err := r.header(p.Batch.Pos)
+	if err != nil || markOf(&last, p.Batch.Pos) != p.Batch || last.EndOffset() != p.End || r.at.pos > v.size {
+		return state, errStalePoint
+	}
+	if state.idx, err = l.indexerAt(p, s); err != nil {
+		return state, err
+	}
+	if state.storedAborted, err = l.abortedAt(p, s); err != nil {
+		return state, err
+	}
+	if state.producers, err = decodeSnapshot(p.Producers, p.End, 0); err != nil {
+		return state, err
+	}
+	state.producers.done = l.completedBelow(p.End)
+	replay := l.newProducerReplay(state.producers, r)
+	skipped, err := r.skipDamage(func(h *record.Header, pos int64) error {
+		state.idx.add(h, pos)
+		v.addRecent(h, pos)
+		return replay.apply(h, pos)
+	})
+	if len(skipped) > 0 {
+		return state, skipped[0]
+	}
+	state.aborted = slices.Concat(state.storedAborted[:p.Aborted], replay.aborted)
+	return state, err
+}
+
+// indexerAt returns the indexer as it was at a point, if the index files reach that far.
+func (l *Log) indexerAt(p *resumePoint, s *segment) (indexer, error) {
+	x := newIndexer(s.base, l.config.Load().IndexIntervalBytes)
+	x.since, x.maxTS, x.maxTSRel, x.last = p.Unindexed, p.MaxTS, p.MaxTSRel, p.Batch
+	x.index, _ = decodeIndex(p.Index.Last)
+	x.times, _ = decodeTimeIndex(p.Times.Last)
+	x.indexBefore = int(p.Index.Bytes/indexEntrySize) - len(x.index)
+	x.timesBefore = int(p.Times.Bytes/timeEntrySize) - len(x.times)
+	return x, errors.Join(p.Index.check(l.dir.fs, s.sibling(indexSuffix)), p.Times.check(l.dir.fs, s.sibling(timeSuffix)))
+}
+
+func (m indexMark) check(fsys vfs.FS, name string) error {
+	return withFile(fsys, name, func(f vfs.File, _ int64) error {
+		last := make([]byte, len(m.Last))
+		if readFull(f, last, m.Bytes-int64(len(last))) != nil || !bytes.Equal(last, m.Last) {
+			return fmt.Errorf("%s: %w", name, errStalePoint)
+		}
+		return nil
+	})
+}
+
+// abortedAt returns a segment's whole transaction index, if it begins with the entries that it had at a point.
+func (l *Log) abortedAt(p *resumePoint, s *segment) ([]AbortedTxn, error) {
+	b, intact, err := l.readCheckedTxnIndex(s)
+	if err != nil {
+		return nil, err
+	}
+	txns, err := decodeTxnIndex(b, s.base, s.base+1<<31)
+	below := sort.Search(len(txns), func(i int) bool { return txns[i].LastOffset >= p.End })
+	if err != nil || !intact || below != p.Aborted {
+		return nil, fmt.Errorf("%s: %w", s.sibling(txnSuffix), errStalePoint)
+	}
+	return txns, nil
+}
+
+// truncateIndexes shortens the index files to a point. The segment ends at the offset end.
+func (l *Log) truncateIndexes(s *segment, p *resumePoint, end int64) error {
+	times, _ := lastTimes(l.dir.fs, s.sibling(timeSuffix))
+	if err := truncateFile(l.dir.fs, s.sibling(indexSuffix), p.Index.Bytes); err != nil {
+		return err
+	}
+	if err := truncateFile(l.dir.fs, s.sibling(timeSuffix), p.Times.Bytes); err != nil {
+		return err
+	}
+	// A power loss must not bring back the entry of a truncated batch. Its successor could match it without having the greatest timestamp.
+	if n := len(times); n > 0 && s.base+int64(times[n-1].rel) >= end {
+		return l.syncNamed(s.sibling(timeSuffix))
+	}
 	return nil
 }
 
-// knownIndexes are indexes of the active segment that need no verification. They may reach beyond its end, or be empty.
-type knownIndexes struct {
-	index []indexEntry
-	times []timeEntry
+// reopenFound computes the state of the append path at startup. suspects are the segments with damaged ranges.
+func (l *Log) reopenFound(v *view, f *Found, plan RecoveryPlan, suspects []int64) error {
+	active, rebuild := len(v.segs)-1, l.firstToRebuild(f, v.segs)
+	if v.size > 0 && !slices.Contains(suspects, v.active().base) {
+		l.loadResumePoints(v.active().base)
+	}
+	if len(l.resumePoints) == 0 || plan.Lossy && (rebuild < active || l.indexesHaveHoles(v.active())) {
+		return l.scanActive(v, rebuild)
+	}
+	firstCorrupt := active
+	if err := l.loadAborted(v.segs, v.end, &firstCorrupt); err != nil {
+		return err
+	}
+	if firstCorrupt < active {
+		return l.scanActive(v, min(rebuild, firstCorrupt))
+	}
+	if resumed, err := l.resumeActive(v); resumed || err != nil {
+		return err
+	}
+	return l.scanActive(v, rebuild)
 }
 
-// indexesChecksum is stored in the clean shutdown record. Any later process replaces that record, so a match also proves that the files
-// are current.
-func indexesChecksum(index, times []byte) string { return checksum(index) + checksum(times) }
-
-// indexesOf returns the indexes of segment i that are in memory, unless it has damage that a scan must find again.
-func (l *Log) indexesOf(v *view, i int) knownIndexes {
-	damaged := slices.ContainsFunc(l.knownRanges(), func(d DamagedRange) bool { return d.segment == v.segs[i].base })
-	if damaged || i < len(v.segs)-1 {
-		return knownIndexes{}
-	}
-	return knownIndexes{v.index, v.times}
+// indexesHaveHoles reports whether a power loss has kept only some blocks of a segment's index files.
+func (l *Log) indexesHaveHoles(s *segment) bool {
+	return !l.newIndexCheck(s).complete
 }
 
-// indexesAtShutdown returns the index files of the active segment, if they are those of a clean shutdown.
-func (l *Log) indexesAtShutdown(f *Found, active *segment, suspects []int64) (known knownIndexes) {
-	if !f.clean || f.shutdownIndexes == "" || slices.Contains(suspects, active.base) {
-		return known
+// reopenTruncated computes the state of the append path after a truncation.
+func (l *Log) reopenTruncated(v *view) error {
+	if resumed, err := l.resumeActive(v); resumed || err != nil {
+		return err
 	}
-	index, indexErr := readFile(l.dir.fs, active.sibling(indexSuffix), smallFileMax)
-	times, timesErr := readFile(l.dir.fs, active.sibling(timeSuffix), smallFileMax)
-	if indexErr != nil || timesErr != nil || indexesChecksum(index, times) != f.shutdownIndexes {
-		l.dir.logger.Info("rebuilding an index that has changed since the shutdown", "segment", active.file)
-		return known
-	}
-	known.index, _ = decodeIndex(index)
-	known.times, _ = decodeTimeIndex(times)
-	return known
-}
-
-// resume moves r to the last intact batch that known has, and makes x what it was after adding that batch. Every index entry comes with
-// the greatest timestamp so far, so nothing else of the earlier batches is needed, and adding the batch again changes no entry.
-func (x *indexer) resume(r *batchReader, known knownIndexes) {
-	r.index = func() []indexEntry { return known.index }
-	r.skipToIndexed(r.end)
-	n := sort.Search(len(known.index), func(i int) bool { return int64(known.index[i].pos) > r.at.pos })
-	if n == 0 {
-		return
-	}
-	x.index = slices.Clip(known.index[:n]) // readers may hold the rest
-	last := x.index[n-1].rel
-	n = sort.Search(len(known.times), func(i int) bool { return known.times[i].rel > last })
-	x.times = slices.Clip(known.times[:n])
-	if n > 0 {
-		x.maxTS, x.maxTSRel = x.times[n-1].ts, x.times[n-1].rel
-	}
-}
-
-// indexActive indexes the active segment, and returns the positions of its newest batches.
-func (l *Log) indexActive(s *segment, size, end int64, known knownIndexes) (recent []batchPos, err error) {
-	r := l.newBatchReader(s, s.active.f, size, end)
-	defer r.close()
-	if first, err := r.headerAt(r.at); err == nil {
-		l.firstTS = first.MaxTimestamp // unverified, but it only decides when to roll
-	}
-	if len(known.index) > 0 {
-		l.idx.resume(r, known)
-	}
-	err = l.idx.addAll(r, func(h *record.Header, pos int64) {
-		if len(recent) == batchesRecent {
-			recent = append(recent[:0], recent[batchesRecent/2:]...)
+	for _, suffix := range []string{indexSuffix, timeSuffix} {
+		if err := l.dir.fs.RemoveAll(v.active().sibling(suffix)); err != nil {
+			return err
 		}
-		recent = append(recent, batchPos{h.BaseOffset, pos})
-	})
-	if err != nil {
-		return nil, fmt.Errorf("index segment %s: %w", s.file, err)
 	}
-	if hasGaps := l.checkIndexed(s) != nil; hasGaps {
-		return nil, nil
+	rebuild := len(v.segs)
+	if l.txnIndexStale {
+		rebuild--
 	}
-	return recent, nil
-}
-
-// producerCheckpoint is the producer state at a boundary of the active segment, from which a truncation replays. It is only in memory.
-type producerCheckpoint struct {
-	at       boundary
-	snapshot []byte // with all remembered batches
-}
-
-const (
-	producerCheckpointsKept = 3
-	producerCheckpointBytes = 2 << 20  // of batches between two checkpoints, at least
-	bytesPerProducer        = 64 << 10 // and so many for each producer, so that encoding stays a small part of appending
-)
-
-// checkpointProducers keeps the producer state as of a boundary, if that is due. The caller holds mu, or the log is not open yet.
-func (l *Log) checkpointProducers(at boundary) {
-	kept := l.producerCheckpoints
-	since := at.pos
-	if len(kept) > 0 {
-		since -= kept[len(kept)-1].at.pos
-	}
-	if since < max(producerCheckpointBytes, bytesPerProducer*int64(len(l.producers.byID))) || l.CheckProducerState() != nil {
-		return
-	}
-	if len(kept) == producerCheckpointsKept {
-		kept = slices.Delete(kept, 0, 1)
-	}
-	l.producerCheckpoints = append(kept, producerCheckpoint{at, encodeFullSnapshot(&l.producers)})
-}
-
-// newestProducerState is newestSnapshot that also considers the checkpoints.
-func (l *Log) newestProducerState(first, last int64) (s *producers, at int64, err error) {
-	l.producerCheckpoints = slices.DeleteFunc(l.producerCheckpoints, func(c producerCheckpoint) bool { return c.at.offset > last })
-	if n := len(l.producerCheckpoints); n > 0 {
-		c := l.producerCheckpoints[n-1]
-		s, err = decodeSnapshot(c.snapshot, c.at.offset, 0)
-		return s, c.at.offset, err
-	}
-	return l.newestSnapshot(first, last)
+	return l.scanActive(v, rebuild)
 }

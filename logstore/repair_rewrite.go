@@ -38,22 +38,9 @@ func (s *splice) findResumes(r *batchReader) error {
 	return err
 }
 
-// sealRange returns the segment of a range, after a roll if it was the active one. The caller holds maintenanceMu.
-func (l *Log) sealRange(d DamagedRange) (*view, int, error) {
-	l.mu.Lock()
-	defer l.mu.Unlock()
-	if v := l.view.Load(); v.active().base == d.segment {
-		if err := l.roll(v.end); err != nil {
-			return nil, 0, err
-		}
-	}
-	v := l.view.Load()
-	return v, v.find(d.segment), nil
-}
-
 // rewriteRange writes a patch into a new segment file. Indexing that file finds whatever damage remains. The caller holds maintenanceMu.
 func (l *Log) rewriteRange(d DamagedRange, p *patch) error {
-	v, i, err := l.sealRange(d)
+	v, i, err := l.seal(d.segment)
 	if err != nil {
 		return err
 	}
@@ -229,7 +216,7 @@ func (l *Log) replaceSegment(old *segment, segs []*segment, d DamagedRange, comm
 
 // reindexRepaired rebuilds the indexes of a segment whose range was overwritten, and only then forgets the range.
 func (l *Log) reindexRepaired(d DamagedRange) error {
-	v, i, err := l.sealRange(d)
+	v, i, err := l.seal(d.segment)
 	if err != nil {
 		return err
 	}

@@ -264,7 +264,7 @@ func (l *Log) pastRetention(v *view, i int, limits retention, now time.Time) (bo
 }
 
 // segmentExpired reports whether the newest record of segment i is older than oldest. A time index may have lost its tail, so
-// the batches are read before a segment is deleted.
+// the batches after its last entry are read before a segment is deleted.
 func (l *Log) segmentExpired(v *view, i int, oldest int64) (bool, error) {
 	s := v.segs[i]
 	if s.active != nil || s.exactTS {
@@ -288,6 +288,7 @@ func (l *Log) segmentExpired(v *view, i int, oldest int64) (bool, error) {
 	x := newIndexer(s.base, l.config.Load().IndexIntervalBytes)
 	r := l.batches(v, i, h.f)
 	defer r.close()
+	r.skipToTime(func(timeEntry) bool { return false })
 	if err := x.addAll(r, nil); err != nil {
 		return false, l.wrapErr("retain", err)
 	}

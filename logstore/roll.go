@@ -31,7 +31,7 @@ func (l *Log) roll(base int64) error {
 		return l.wrapErr("roll", err)
 	}
 	sealed := &segment{base: old.base, version: old.version, file: old.file, size: v.size, end: v.end, maxTS: l.idx.maxTS,
-		exactTS: l.idx.exact, indexVersion: old.indexVersion, aborted: len(l.aborted), txnIndexCRC: old.txnIndexCRC}
+		exactTS: true, indexVersion: old.indexVersion, aborted: len(l.aborted), txnIndexCRC: old.txnIndexCRC}
 	sealed.expectTxnIndex(l.aborted)
 	// Put the file into the cache before readers see it as sealed: a file has one handle, or a truncation could miss a
 	// reader.
@@ -39,14 +39,13 @@ func (l *Log) roll(base int64) error {
 		panic("logstore: a second handle of the active segment " + old.file)
 	}
 	l.resetActive(next)
-	l.producerCheckpoints = nil
 	l.publish(func(v *view) {
 		segs := make([]*segment, len(v.segs), len(v.segs)+1)
 		copy(segs, v.segs)
 		segs[len(segs)-1] = sealed
 		v.segs = append(segs, next)
 		v.sealed += v.size
-		v.size, v.index, v.times, v.recent, v.txns = 0, nil, nil, nil, l.transactions()
+		v.size, v.indexTail, v.recent, v.txns = 0, indexTail{}, nil, l.transactions()
 	})
 	l.markChanged()
 	return nil
@@ -84,18 +83,6 @@ func (l *Log) createSegment(base int64) (*segment, error) {
 	return s, nil
 }
 
-// writeIndexes replaces the two index files of a segment. They are not synced, because they can be rebuilt.
-func (l *Log) writeIndexes(s *segment, x *indexer) error {
-	if err := replaceFile(l.dir.fs, s.sibling(indexSuffix), encodeIndex(x.index), false); err != nil {
-		return l.dir.handleError(err)
-	}
-	if err := replaceFile(l.dir.fs, s.sibling(timeSuffix), encodeTimeIndex(x.times), false); err != nil {
-		return l.dir.handleError(err)
-	}
-	s.indexVersion.Store(l.dir.fileVersions.Add(1))
-	return nil
-}
-
 // writeSnapshot writes the producer state as of offset. It has a checksum, and is not synced if it can be rebuilt.
 func (l *Log) writeSnapshot(offset int64) error {
 	if l.CheckProducerState() != nil {
@@ -109,26 +96,39 @@ func (l *Log) writeSnapshot(offset int64) error {
 	return l.dir.handleError(replaceFile(l.dir.fs, name, encode(&l.producers), l.keepsSnapshot(offset)))
 }
 
-// reindex rebuilds a sealed segment's index files from its batches. Readers call it when an index does not match. Concurrent callers
-// share one rebuild, and if it fails they search without an index. The active segment's index is in memory and cannot be wrong.
-func (l *Log) reindex(s *segment, active bool) {
-	if active {
-		return
-	}
-	if err := l.reindexSealed(s); err != nil {
+// reindex rebuilds a segment's index files from its batches. Readers call it when an index does not match. Concurrent callers
+// share one rebuild, and if it fails they search without an index. An active segment is sealed first.
+func (l *Log) reindex(s *segment) {
+	if err := l.reindexSegment(s); err != nil {
 		l.dir.logger.Warn("failed to write the index of a segment", "segment", s.file, "err", err)
 	}
 }
 
-func (l *Log) reindexSealed(s *segment) error {
+func (l *Log) reindexSegment(s *segment) error {
 	before := s.indexVersion.Load()
 	l.maintenanceMu.Lock()
 	defer l.maintenanceMu.Unlock()
-	if s.indexVersion.Load() != before || l.usable() != nil || !l.hasSegment(s) {
+	if s.indexVersion.Load() != before || l.writable() != nil || !l.hasSegment(s) {
 		return l.usable()
 	}
 	l.dir.logger.Warn("rebuilding an index that does not match its segment", "segment", s.file)
-	v := l.view.Load()
-	current := *v.segs[v.find(s.base)] // readers hold the original
+	v, i, err := l.seal(s.base)
+	if err != nil {
+		return err
+	}
+	current := *v.segs[i] // readers hold the original
 	return l.rebuildIndexes(&current)
+}
+
+// seal returns the segment at base, after a roll if it was the active one. The caller holds maintenanceMu.
+func (l *Log) seal(base int64) (*view, int, error) {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if v := l.view.Load(); v.active().base == base {
+		if err := l.roll(v.end); err != nil {
+			return nil, 0, err
+		}
+	}
+	v := l.view.Load()
+	return v, v.find(base), nil
 }

@@ -130,7 +130,7 @@ func (l *Log) scrubSegment(v *view, i int, throttle func(int) error, result *Scr
 	}
 	result.Ranges += len(skipped)
 	if sealed := s.active == nil; sealed && len(skipped) == 0 && !indexes.intact() && l.hasSegment(s) {
-		if err := l.reindexSealed(s); err != nil {
+		if err := l.reindexSegment(s); err != nil {
 			return err
 		}
 		result.Rebuilt++
@@ -140,10 +140,11 @@ func (l *Log) scrubSegment(v *view, i int, throttle func(int) error, result *Scr
 
 // indexCheck compares the index files of a sealed segment with its batches. It does not depend on the index interval.
 type indexCheck struct {
-	base    int64
-	offsets []indexEntry // that no batch has matched yet
-	times   []timeEntry  // likewise
-	valid   bool
+	base     int64
+	offsets  []indexEntry // that no batch has matched yet
+	times    []timeEntry  // likewise
+	valid    bool
+	complete bool // valid, and neither file has entries of zeros
 
 	maxTS, maxIndexedTS int64
 }
@@ -155,8 +156,8 @@ func (l *Log) newIndexCheck(s *segment) *indexCheck {
 	var offsetsValid, timesValid bool
 	c.offsets, offsetsValid = decodeIndex(offsets)
 	c.times, timesValid = decodeTimeIndex(times)
-	complete := len(offsets) == len(c.offsets)*indexEntrySize
-	c.valid = offsetsErr == nil && timesErr == nil && offsetsValid && timesValid && complete
+	c.valid = offsetsErr == nil && timesErr == nil && offsetsValid && timesValid && len(offsets) == len(c.offsets)*indexEntrySize
+	c.complete = c.valid && len(times) == len(c.times)*timeEntrySize
 	return c
 }
 

@@ -4,7 +4,6 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"io/fs"
 	"path"
 	"slices"
 	"sort"
@@ -30,7 +29,7 @@ type segment struct {
 	end   int64 // offset after the last batch; the next segment's base may lie higher after a compaction
 	maxTS int64 // greatest timestamp, from the time index; NoTimestamp if unknown
 
-	// exactTS means that maxTS was read from the batches. Retention by time trusts nothing else.
+	// exactTS means that maxTS was read from the batches. Otherwise those after the last time index entry may exceed it.
 	exactTS bool
 
 	// indexVersion changes when the index files are rebuilt.
@@ -81,19 +80,26 @@ const batchesRecent = 128
 //
 // Invariant: `start <= end`, and the segments cover [start, end).
 type view struct {
-	segs     []*segment    // oldest first, never empty; the last is the active one
-	start    int64         // log start offset
-	end      int64         // log end offset
-	size     int64         // bytes of the active segment
-	sealed   int64         // bytes of all others
-	index    []indexEntry  // of the active segment
-	times    []timeEntry   // of the active segment
-	recent   []batchPos    // of the active segment, ascending
-	txns     *transactions // nil if no transaction affects readers
-	rewrites uint64        // Log.rewrites, the count of truncations and swaps; a reader retries if it is stale
+	segs      []*segment    // oldest first, never empty; the last is the active one
+	start     int64         // log start offset
+	end       int64         // log end offset
+	size      int64         // bytes of the active segment
+	sealed    int64         // bytes of all others
+	indexTail               // of the active segment
+	recent    []batchPos    // of the active segment, ascending
+	txns      *transactions // nil if no transaction affects readers
+	rewrites  uint64        // Log.rewrites, the count of truncations and swaps; a reader retries if it is stale
 }
 
 func (v *view) active() *segment { return v.segs[len(v.segs)-1] }
+
+// addRecent records the position of the next batch of the active segment, in a view that is not published yet.
+func (v *view) addRecent(h *record.Header, pos int64) {
+	if len(v.recent) >= batchesRecent {
+		v.recent = append(make([]batchPos, 0, batchesRecent), v.recent[batchesRecent/2:]...)
+	}
+	v.recent = append(v.recent, batchPos{h.BaseOffset, pos})
+}
 
 // stable returns the offset below which every transaction is decided and committed, if records are committed below hw.
 func (v *view) stable(hw int64) int64 {
@@ -151,7 +157,7 @@ func (l *Log) locate(v *view, i int, file io.ReaderAt, offset int64) (boundary, 
 	err := r.seek(offset)
 	batchesIntact := err == nil && !slices.ContainsFunc(l.knownRanges(), func(d DamagedRange) bool { return d.version == s.version })
 	if batchesIntact && errors.Is(walkErr, errIndex) {
-		l.reindex(s, last)
+		l.reindex(s)
 	}
 	return r.at, err
 }
@@ -179,96 +185,4 @@ func walkTo(r io.ReaderAt, base int64, from indexEntry, size, offset, gapsBelow 
 		at = boundaryAfter(&h, pos)
 	}
 	return at, err
-}
-
-// floor returns the last index entry of segment i that is not above the target. The zero entry is the segment's first byte.
-func (l *Log) floor(v *view, i int, above func(indexEntry) bool) indexEntry {
-	s := v.segs[i]
-	if i == len(v.segs)-1 {
-		e, _ := searchIndex(v.index, above)
-		return e
-	}
-	h, err := l.dir.handles.acquire(s.indexKey())
-	if errors.Is(err, fs.ErrNotExist) {
-		l.reindex(s, false)
-		h, err = l.dir.handles.acquire(s.indexKey())
-	}
-	if err != nil {
-		return indexEntry{} // without an index the search begins at the segment's first byte
-	}
-	defer h.release()
-	size, err := h.f.Size()
-	if err != nil {
-		return indexEntry{}
-	}
-	e, ok, err := searchIndexFile(h.f, size, above)
-	if err != nil || !ok {
-		return indexEntry{}
-	}
-	return e
-}
-
-// indexer builds the two sparse indexes from batches in order.
-type indexer struct {
-	base     int64
-	interval int64 // bytes between entries
-	since    int64 // bytes since the last entry
-	index    []indexEntry
-	times    []timeEntry
-	maxTS    int64
-	exact    bool   // every batch of the segment went through add
-	maxTSRel uint32 // last offset of the first batch with maxTS
-}
-
-func newIndexer(base, interval int64) indexer {
-	return indexer{base: base, interval: interval, maxTS: record.NoTimestamp, exact: true}
-}
-
-// add indexes the batch that starts at pos.
-func (x *indexer) add(h *record.Header, pos int64) {
-	rel := uint32(h.LastOffset() - x.base)
-	if h.MaxTimestamp > x.maxTS {
-		x.maxTS, x.maxTSRel = h.MaxTimestamp, rel
-	}
-	if x.since > x.interval && pos > 0 {
-		x.index = append(x.index, indexEntry{rel, uint32(pos)})
-		x.addTime()
-		x.since = 0
-	}
-	x.since += h.Size()
-}
-
-// addTime records the greatest timestamp so far, unless the newest entry has it.
-func (x *indexer) addTime() {
-	n := len(x.times)
-	if x.maxTS == record.NoTimestamp || n > 0 && (x.times[n-1].ts >= x.maxTS || x.times[n-1].rel >= x.maxTSRel) {
-		return
-	}
-	x.times = append(x.times, timeEntry{x.maxTS, x.maxTSRel})
-}
-
-// full reports whether a new segment must begin before the next entry.
-func (x *indexer) full() bool { return len(x.index) >= indexEntryMax || len(x.times) >= timeEntryMax }
-
-// addAll indexes the remaining intact batches of r, and calls each for them unless it is nil. The indexes are rebuilt after the repair of
-// any range between them.
-func (x *indexer) addAll(r *batchReader, each func(h *record.Header, pos int64)) error {
-	r.recheck = true
-	previousEnd := r.at.pos
-	skipped, err := r.skipDamage(func(h *record.Header, pos int64) error {
-		if followsRange := pos != previousEnd; followsRange {
-			x.since = x.interval + 1 // its entry keeps the end of the range known
-		}
-		previousEnd = pos + h.Size()
-		x.add(h, pos)
-		if each != nil {
-			each(h, pos)
-		}
-		return nil
-	})
-	for _, d := range skipped {
-		d.unindexed = true
-		r.l.noteRange(d)
-	}
-	return err
 }

@@ -56,9 +56,8 @@ type sessionLog struct {
 	TopicID   record.TopicID `json:"topicId"`
 	Partition int32          `json:"partition"`
 	End       int64          `json:"end"`
-	Size      int64          `json:"size"`              // bytes of all its segments
-	Epochs    string         `json:"epochs,omitempty"`  // checksum of leader-epoch-checkpoint; empty: from an older version
-	Indexes   string         `json:"indexes,omitempty"` // see indexesChecksum; empty: the active segment is scanned
+	Size      int64          `json:"size"`             // bytes of all its segments
+	Epochs    string         `json:"epochs,omitempty"` // checksum of leader-epoch-checkpoint; empty: from an older version
 }
 
 var errSession = errors.New("malformed session file")

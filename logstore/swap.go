@@ -45,9 +45,8 @@ const syncEvery = 16 << 20
 func newCleanedSegment(l *Log, group []*segment) (*cleanedSegment, error) {
 	w := &cleanedSegment{l: l, group: group, base: group[0].base, name: strings.TrimSuffix(group[0].file, logSuffix)}
 	w.idx = newIndexer(w.base, l.config.Load().IndexIntervalBytes)
-	need := int64(fullMargin) // headroom, so that a temporary file does not fill the disk for other writers
+	need := l.dir.cleaningBytes.Load() + fullMargin // with headroom, so that temporary files do not fill the disk for other writers
 	for _, s := range group {
-		need += s.size
 		if s.aborted == 0 {
 			continue
 		}

@@ -2,7 +2,7 @@ package logstore
 
 import (
 	"encoding/binary"
-	"sort"
+	"io"
 )
 
 // The time index of a segment (`.timeindex`): 12 bytes per entry, big-endian: a timestamp that no earlier batch of the segment
@@ -22,7 +22,7 @@ type timeEntry struct {
 // entry.
 func decodeTimeIndex(b []byte) (entries []timeEntry, ok bool) {
 	for len(b) >= timeEntrySize {
-		e := timeEntry{ts: int64(binary.BigEndian.Uint64(b)), rel: binary.BigEndian.Uint32(b[8:])}
+		e := decodeTimeEntry(b)
 		if e == (timeEntry{}) && len(entries) > 0 || isZero(b) {
 			return entries, true
 		}
@@ -44,14 +44,13 @@ func encodeTimeIndex(entries []timeEntry) []byte {
 	return b
 }
 
-// floorTime returns the last entry whose timestamp is below ts: every batch up to it, except perhaps its own, is older
-// than ts. ok is false if there is none.
-func floorTime(entries []timeEntry, ts int64) (e timeEntry, ok bool) {
-	i := sort.Search(len(entries), func(i int) bool { return entries[i].ts >= ts })
-	if i == 0 {
-		return timeEntry{}, false
-	}
-	return entries[i-1], true
+func decodeTimeEntry(b []byte) timeEntry {
+	return timeEntry{ts: int64(binary.BigEndian.Uint64(b)), rel: binary.BigEndian.Uint32(b[8:])}
+}
+
+// searchTimeFile is searchIndex for a time index of size bytes.
+func searchTimeFile(r io.ReaderAt, size int64, above func(timeEntry) bool) (e timeEntry, ok bool, err error) {
+	return searchEntries(r, size, timeEntrySize, decodeTimeEntry, above)
 }
 
 func isZero(b []byte) bool {

@@ -67,11 +67,7 @@ func (l *Log) timeInSegment(v *view, i int, ts, bound int64) (timeInfo, error) {
 		return timeInfo{}, err
 	}
 	defer h.release()
-	from := v.start
-	if e, ok := l.timeFloor(v, i, h.f, ts); ok {
-		from = max(from, s.base+int64(e.rel))
-	}
-	batches, err := l.batchesFrom(v, i, h.f, from)
+	batches, err := l.batchesFromTime(v, i, h.f, func(e timeEntry) bool { return e.ts >= ts })
 	if err != nil {
 		return timeInfo{}, err
 	}
@@ -109,37 +105,20 @@ func firstAtTime(r io.ReaderAt, w batchSource, ts, start, bound int64) (timeInfo
 	}
 }
 
-// timeFloor returns the newest time index entry below ts, if it matches the batches. Otherwise the search begins at the segment's
-// first batch.
-func (l *Log) timeFloor(v *view, i int, r io.ReaderAt, ts int64) (timeEntry, bool) {
+// batchesFromTime reads segment i from the log start offset on or, if that is later, from the last time index entry that is not above
+// the target.
+func (l *Log) batchesFromTime(v *view, i int, file io.ReaderAt, above func(timeEntry) bool) (*batchReader, error) {
+	r := l.batches(v, i, file)
+	h, ok := r.skipToTime(above)
+	if hasItsRecords := ok && h.BaseOffset >= v.start && h.Count > 0; hasItsRecords {
+		return r, nil
+	}
+	r.close()
 	s := v.segs[i]
-	times := v.times
-	if i < len(v.segs)-1 {
-		b, err := readFile(l.dir.fs, s.sibling(timeSuffix), smallFileMax)
-		if err != nil {
-			if errors.Is(err, fs.ErrNotExist) {
-				l.reindex(s, false)
-			}
-			return timeEntry{}, false
-		}
-		times, _ = decodeTimeIndex(b)
+	if _, err := l.dir.fs.Stat(s.sibling(timeSuffix)); s.active == nil && errors.Is(err, fs.ErrNotExist) {
+		l.reindex(s)
 	}
-	e, ok := floorTime(times, ts)
-	if !ok {
-		return timeEntry{}, false
-	}
-	size, _ := v.extent(i)
-	at, err := l.locate(v, i, r, s.base+int64(e.rel))
-	if err != nil {
-		return timeEntry{}, false
-	}
-	w := newWalker(r, at.pos, size)
-	defer w.close()
-	h, _, err := w.next()
-	if err != nil || h.LastOffset() != s.base+int64(e.rel) || h.MaxTimestamp != e.ts {
-		return timeEntry{}, false
-	}
-	return e, true
+	return l.batchesFrom(v, i, file, v.start)
 }
 
 // MaxTime finds the first record, at or above the log start and below bound, with the greatest timestamp.
@@ -185,7 +164,7 @@ func (l *Log) maxInSegment(v *view, i int, bound, floor int64) (timeInfo, error)
 		return timeInfo{}, err
 	}
 	defer h.release()
-	batches, err := l.batchesFrom(v, i, h.f, v.start)
+	batches, err := l.batchesFromTime(v, i, h.f, func(e timeEntry) bool { return s.base+int64(e.rel) >= bound })
 	if err != nil {
 		return timeInfo{}, err
 	}

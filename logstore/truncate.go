@@ -165,6 +165,11 @@ func (l *Log) truncateEpochs(end int64) error {
 // truncateTo truncates segment i at byte pos, where the log then ends at offset at, and removes all later segments. It deletes the
 // last one first, so that there is never a gap. The caller holds maintenanceMu and mu.
 func (l *Log) truncateTo(v *view, i int, pos, at int64) error {
+	if len(l.resumePoints) > 0 { // they refer to the index files
+		if err := l.spillIndexes(); err != nil {
+			return err
+		}
+	}
 	if err := l.beginTruncation(); err != nil {
 		return err
 	}
@@ -187,11 +192,7 @@ func (l *Log) truncateTo(v *view, i int, pos, at int64) error {
 		return l.dir.markOffline(err)
 	}
 	segs := append(append([]*segment{}, v.segs[:i]...), seg)
-	rebuild := len(segs)
-	if l.txnIndexStale {
-		rebuild = i
-	}
-	if err := l.reopenActive(segs, v.start, pos, at, rebuild, l.indexesOf(v, i)); err != nil {
+	if err := l.reopenTruncated(&view{segs: segs, start: v.start, end: at, size: pos}); err != nil {
 		return l.dir.markOffline(err)
 	}
 	if err := l.truncateEpochs(at); err != nil {
@@ -289,12 +290,6 @@ func (l *Log) truncateSegment(s *segment, pos int64) (*segment, error) {
 	l.dir.correctModTime(s.file)
 	next := *s
 	next.version, next.active, next.size, next.end, next.exactTS = l.dir.fileVersions.Add(1), l.dir.activeFiles.handle(s.file, f), 0, 0, false
-	for _, suffix := range []string{indexSuffix, timeSuffix} { // those of the active segment are in memory
-		if err := l.dir.fs.Remove(s.sibling(suffix)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-			f.Close()
-			return nil, err
-		}
-	}
 	next.indexVersion.Store(l.dir.fileVersions.Add(1))
 	return &next, nil
 }
@@ -397,8 +392,7 @@ func (l *Log) truncateFully(base int64) error {
 	if err != nil {
 		return l.wrapErr("empty", l.dir.markOffline(err))
 	}
-	l.producerCheckpoints = nil
-	if err := l.reopenActive([]*segment{next}, l.state.Load().start, 0, base, 1, knownIndexes{}); err != nil {
+	if err := l.scanActive(&view{segs: []*segment{next}, start: l.state.Load().start, end: base}, 1); err != nil {
 		return l.wrapErr("empty", l.dir.markOffline(err))
 	}
 	err = l.writeEpochs(nil, true)

@@ -58,10 +58,5 @@ func (l *Log) replaceTxnIndex(stem string, txns []AbortedTxn) error {
 
 // writeEntry writes entry number i of a file whose entries have the same size.
 func (l *Log) writeEntry(name string, i int, entry []byte) error {
-	f, err := l.dir.fs.OpenReadWrite(name)
-	if err != nil {
-		return err
-	}
-	_, err = f.WriteAt(entry, int64(i)*int64(len(entry)))
-	return errors.Join(err, f.Close())
+	return writeFileAt(l.dir.fs, name, int64(i)*int64(len(entry)), entry)
 }

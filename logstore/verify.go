@@ -116,6 +116,14 @@ func (c *verifier) batchAt(at boundary) (record.Header, error) {
 	return h, c.checkCRC(&h, at.pos, at.pos+h.Size())
 }
 
+// indexed returns the boundary before the batch of an index entry, if that batch is intact and agrees.
+func (c *verifier) indexed(e indexEntry) (at boundary, ok bool) {
+	pos := int64(e.pos)
+	h, err := c.header(pos)
+	ok = pos > 0 && err == nil && h.LastOffset() == c.base+int64(e.rel) && c.checkCRC(&h, pos, pos+h.Size()) == nil
+	return boundary{pos, h.BaseOffset}, ok
+}
+
 // appendBatch appends the batch at pos to dst. It checks the copy, because a failing disk may return other bytes in each read.
 func (c *verifier) appendBatch(dst []byte, h *record.Header, pos int64) ([]byte, error) {
 	out := dst

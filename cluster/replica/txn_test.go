@@ -365,7 +365,7 @@ func (w *txnWorld) corruptOldSegment(n *member, at int64, lost string) (aborted 
 	entries, err := n.disk.ReadDir("/data/t-0")
 	require.NoError(t, err)
 	for _, e := range entries {
-		if path.Ext(e.Name()) == lost {
+		if path.Ext(e.Name()) == lost || e.Name() == "cordwood-resume" {
 			require.NoError(t, n.disk.Remove("/data/t-0/"+e.Name()))
 		}
 	}
