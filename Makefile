@@ -374,9 +374,12 @@ bench: build .cache/kfake ## measure against what this machine can do at best (B
 bench-scale: build ## measure with 10,000 and 100,000 partitions of three replicas (BENCH="-partitions 10000 -binary PATH")
 	go run ./integration/bench -scale $(BENCH)
 
+# Delays every fsync of a program and its children, as a cloud disk does.
+delay_fsync = strace -f --seccomp-bpf -o /dev/null -e trace=fsync,fdatasync -e inject=fsync,fdatasync:delay_exit=$(FSYNC_DELAY)
+
 .PHONY: peers
-peers: build ## run the same load on Apache Kafka and on Cordwood (PEERS=-short, -latency, -transactions, -fixed-rate, -distance, -highest-rate, -share-groups or -tiering; needs Java and Maven)
-	go run ./integration/peers $(PEERS)
+peers: build ## run the same load on Apache Kafka and on Cordwood (PEERS=-short, -latency, -transactions, -fixed-rate, -distance, -highest-rate, -share-groups, -tiering, -full-segments, -compaction or -disk; FSYNC_DELAY=2ms; needs Java and Maven)
+	go run $(if $(FSYNC_DELAY),-exec "$(delay_fsync)") ./integration/peers $(PEERS)
 
 .PHONY: startup
 startup: build .cache/kfake ## time from start to the first record in a group: cordwood dev, Apache Kafka and kfake (needs Java and Maven)

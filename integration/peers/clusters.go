@@ -36,6 +36,7 @@ type cluster struct {
 	system interface {
 		systems.System
 		TLSSeeds() []string
+		Terminate(ctx context.Context, node int32) error
 	}
 	subject  subject
 	dir      string

@@ -53,7 +53,7 @@ type trial struct {
 
 func (b *bench) runTrial(ctx context.Context, c cluster, t trial) (result, error) {
 	s := t.scenario
-	topic, err := b.createTopic(ctx, c, s.partitions, 3)
+	topic, err := b.createTopic(ctx, c, s.partitions, 3, s.topicSettings(c.subject)...)
 	if err != nil {
 		return result{}, err
 	}

@@ -45,8 +45,8 @@ type options struct {
 }
 
 func main() {
-	if spec := os.Getenv(committerVariable); spec != "" {
-		if err := serveCommitter(spec, os.Stdin, os.Stdout); err != nil {
+	if isChild, err := serveChild(); isChild {
+		if err != nil {
 			fmt.Fprintln(os.Stderr, err)
 			os.Exit(1)
 		}

@@ -8,6 +8,7 @@ import (
 	"fmt"
 	"os"
 	"slices"
+	"strings"
 	"time"
 )
 
@@ -24,6 +25,7 @@ type mode struct {
 	flags      []string                             // those that apply besides sharedFlags; nil: all that no other mode owns
 	defaults   map[string]string                    // by flag
 	duration   time.Duration                        // of a run, by default
+	bytes      int64                                // the default of -mb; 0: targetBytes
 }
 
 var modes = []mode{
@@ -36,6 +38,13 @@ var modes = []mode{
 		flags: []string{"rows", "mb"}, duration: targetRun, defaults: map[string]string{"systems": targetSystems}},
 	{name: "tiering", help: "measure tiered storage", run: tiering,
 		flags: []string{"rows", "mb", "partitions"}, duration: targetRun, defaults: map[string]string{"systems": targetSystems}},
+	{name: "full-segments", help: "measure failovers and restarts with 10 GB on each node and a cold page cache", run: fullSegments,
+		flags: []string{"mb"}, bytes: 10e9, defaults: map[string]string{"systems": targetSystems}},
+	{name: "compaction", help: "measure the compaction of 5 million keys", run: compaction,
+		flags: []string{}, duration: searchStep, defaults: map[string]string{"systems": targetSystems}},
+	{name: "disk", help: "measure latency with disk durability, and Kafka's with flush.messages=1", run: fixedRate,
+		flags:    []string{"workloads", "rates"},
+		defaults: map[string]string{"workloads": strings.Join(namesOf(diskWorkloads), ","), "rates": "full", "systems": targetSystems}},
 	{name: "fixed-rate", help: "measure the fixed-rate workloads", run: fixedRate},
 	{name: "latency", help: "measure the synchronous producer",
 		run: func(ctx context.Context, o options, _ plan) error { return compare(ctx, o, "latency") }},
@@ -113,7 +122,7 @@ func (o *options) applySizes(given []string) error {
 	case sized && o.short:
 		return errors.New("-short and -mb exclude each other")
 	case !sized && !o.short:
-		o.bytes = targetBytes
+		o.bytes = cmp.Or(o.mode.bytes, targetBytes)
 	}
 	if o.bytes < minTargetBytes {
 		return fmt.Errorf("-%s needs an -mb of at least %d", o.mode.name, minTargetBytes/1_000_000)

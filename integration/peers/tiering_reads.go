@@ -50,7 +50,7 @@ func (p coldPass) String() string {
 }
 
 // readCold reads every record of a topic from coldTopic. It fails if Cordwood served much of it from its cache. Kafka caches only indexes.
-func readCold(ctx context.Context, c cluster, topic string) (coldPass, error) {
+func readCold(ctx context.Context, c cluster, topic string, consume topicConsumer) (coldPass, error) {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
 	before, err := downloadedBytes(ctx, c)
@@ -58,7 +58,7 @@ func readCold(ctx context.Context, c cluster, topic string) (coldPass, error) {
 		return coldPass{}, err
 	}
 	began := time.Now()
-	bytes, err := consumeAll(ctx, c.system.Seeds(), topic)
+	bytes, err := consume(ctx, c.system.Seeds(), topic)
 	if err != nil {
 		return coldPass{}, fmt.Errorf("read %s: %w", topic, err)
 	}
@@ -101,7 +101,7 @@ func (b *tieringBench) coldRead(ctx context.Context, t targetTrial, partitions i
 	var used string
 	read := func() error {
 		for began := time.Now(); len(rates) < coldPasses && time.Since(began) < maxColdTime; {
-			pass, err := readCold(ctx, t.cluster, topic)
+			pass, err := readCold(ctx, t.cluster, topic, consumeAll)
 			if err != nil {
 				return err
 			}
@@ -130,14 +130,14 @@ func (b *tieringBench) slowStore(ctx context.Context, t targetTrial, partitions 
 	var slow coldPass
 	b.s3.SetFault(fakes3.Fault{Delay: storeLatency})
 	err = b.profile(ctx, t, b.fixedRate.duration, func() (err error) {
-		slow, err = readCold(ctx, t.cluster, topic)
+		slow, err = readCold(ctx, t.cluster, topic, consumeAll)
 		return err
 	})
 	b.s3.SetFault(fakes3.Fault{})
 	if err != nil {
 		return figures{}, err
 	}
-	fast, err := readCold(ctx, t.cluster, topic)
+	fast, err := readCold(ctx, t.cluster, topic, consumeAll)
 	return figures{value: slow.MBs(), baseline: fast.MBs(), note: fmt.Sprintf("%s, then %s", slow, fast)}, err
 }
 
@@ -192,7 +192,7 @@ func readColdDuring(ctx context.Context, c cluster, topic string, f func() error
 	failed := make(chan error, 1)
 	go func() {
 		for !ended.Load() {
-			pass, err := readCold(ctx, c, topic)
+			pass, err := readCold(ctx, c, topic, consumeInChild)
 			if err != nil {
 				failed <- err
 				return

@@ -9,6 +9,8 @@ import (
 	"strconv"
 	"strings"
 	"time"
+
+	"cordwood/transport/client"
 )
 
 // workload is steady traffic from one producer to one consumer, through a topic with three replicas.
@@ -18,6 +20,7 @@ type workload struct {
 	full, reduced     int           // records/s; the reduced rate is meant to leave Kafka below CPU saturation on two cores
 	duration          time.Duration // at the full rate
 	zstd, tls, replay bool
+	disk              bool    // every replica syncs a record before it is acknowledged
 	targets           targets // at the full rate
 }
 
@@ -37,6 +40,24 @@ var workloads = []workload{
 	{name: "zstd", title: "12 partitions, zstd", partitions: 12, full: 20000, reduced: 5000, duration: 30 * time.Second, zstd: true},
 	{name: "tls", title: "12 partitions, TLS", partitions: 12, full: 20000, reduced: 5000, duration: shortRun, tls: true},
 	{name: "replay", title: "12 partitions, cold replay", partitions: 12, full: 20000, reduced: 5000, duration: shortRun, replay: true},
+}
+
+// diskWorkloads run only with -disk, or by name.
+var diskWorkloads = []workload{
+	{name: "disk-12", title: "12 partitions, disk", partitions: 12, full: 2000, reduced: 500, duration: shortRun, disk: true},
+	{name: "disk-100", title: "100 partitions, disk", partitions: 100, full: 2000, reduced: 500, duration: shortRun, disk: true},
+	{name: "disk-1000", title: "1,000 partitions, disk", partitions: 1000, full: 2000, reduced: 500, duration: shortRun, disk: true},
+}
+
+// topicSettings returns what the workload's topic needs on a system.
+func (w workload) topicSettings(who subject) []client.Setting {
+	switch {
+	case !w.disk:
+		return nil
+	case who.isKafka():
+		return []client.Setting{{Name: "flush.messages", Value: "1"}}
+	}
+	return []client.Setting{{Name: "commit.durability", Value: "disk"}}
 }
 
 // scenario is a workload at one rate.
@@ -88,7 +109,7 @@ type fixedRateOptions struct {
 
 func (o *fixedRateOptions) register(f *flag.FlagSet) {
 	o.warmup = 2 * time.Second
-	f.StringVar(&o.workloads, "workloads", strings.Join(workloadNames(), ","),
+	f.StringVar(&o.workloads, "workloads", strings.Join(namesOf(workloads), ","),
 		"fixed-rate workloads to run; with -highest-rate the default is "+searchedWorkloads)
 	f.StringVar(&o.rates, "rates", "full,reduced",
 		"rates of each fixed-rate workload: full, reduced or a number of records/s; with -highest-rate, where to begin (default full)")
@@ -109,7 +130,7 @@ func (o *fixedRateOptions) shorten() {
 	o.duration, o.warmup, o.jvmWarmup = cmp.Or(o.duration, 2*time.Second), time.Second/2, 0
 }
 
-func workloadNames() []string {
+func namesOf(workloads []workload) []string {
 	var names []string
 	for _, w := range workloads {
 		names = append(names, w.name)
@@ -137,13 +158,14 @@ func (o fixedRateOptions) plan(binary string) (plan, error) {
 		return plan{}, errors.New("-repeat must be at least 1, and -duration and -jvm-warmup must not be negative")
 	}
 	var p plan
+	known := slices.Concat(workloads, diskWorkloads)
 	for name := range strings.SplitSeq(o.workloads, ",") {
-		i := slices.Index(workloadNames(), name)
+		i := slices.Index(namesOf(known), name)
 		if i < 0 {
-			return plan{}, fmt.Errorf("-workloads: unknown workload %q: want %s", name, strings.Join(workloadNames(), ", "))
+			return plan{}, fmt.Errorf("-workloads: unknown workload %q: want %s", name, strings.Join(namesOf(known), ", "))
 		}
 		for rate := range strings.SplitSeq(o.rates, ",") {
-			s, err := workloads[i].at(rate)
+			s, err := known[i].at(rate)
 			if err != nil {
 				return plan{}, err
 			}

@@ -32,10 +32,11 @@ func TestPlanFollowsFlags(t *testing.T) {
 
 func TestPlanRejectsWrongFlags(t *testing.T) {
 	for args, want := range map[string]string{
-		"-workloads bulk": `-workloads: unknown workload "bulk": want steady, partitions, zstd, tls, replay`,
-		"-rates 0":        `-rates: invalid rate "0": want full, reduced or a positive number of records/s`,
-		"-systems nats":   `-systems: unknown system "nats": want kafka, isr or quorum`,
-		"-repeat 0":       "-repeat must be at least 1, and -duration and -jvm-warmup must not be negative",
+		"-workloads bulk": `-workloads: unknown workload "bulk": want steady, partitions, zstd, tls, replay, ` +
+			"disk-12, disk-100, disk-1000",
+		"-rates 0":      `-rates: invalid rate "0": want full, reduced or a positive number of records/s`,
+		"-systems nats": `-systems: unknown system "nats": want kafka, isr or quorum`,
+		"-repeat 0":     "-repeat must be at least 1, and -duration and -jvm-warmup must not be negative",
 	} {
 		_, err := planOf(t, args)
 		require.EqualError(t, err, want)

@@ -184,6 +184,12 @@ func (k *Kafka) Kill(node int32) error {
 	return k.run(ctx, "node", "kill", k.Dir, strconv.Itoa(int(node)))
 }
 
+// Terminate shuts a node down cleanly, and waits for its exit.
+func (k *Kafka) Terminate(ctx context.Context, node int32) error {
+	k.down = node
+	return k.run(ctx, "node", "terminate", k.Dir, strconv.Itoa(int(node)))
+}
+
 // Revive implements System. It also works after Stop.
 func (k *Kafka) Revive(ctx context.Context, node int32) error {
 	k.started = true

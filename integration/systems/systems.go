@@ -85,13 +85,18 @@ func (o *Cordwood) Pids() []int {
 // Kill implements System.
 func (o *Cordwood) Kill(node int32) error { return o.cluster.Node(int(node)).Kill() }
 
+// Terminate shuts a node down cleanly, and waits for its exit.
+func (o *Cordwood) Terminate(_ context.Context, node int32) error {
+	return o.cluster.Node(int(node)).Stop(stopLimit)
+}
+
 // Revive implements System.
 func (o *Cordwood) Revive(ctx context.Context, node int32) error {
 	n := o.cluster.Node(int(node))
 	if err := n.Start(); err != nil {
 		return err
 	}
-	ctx, cancel := context.WithTimeout(ctx, time.Minute)
+	ctx, cancel := context.WithTimeout(ctx, 3*time.Minute)
 	defer cancel()
 	return n.WaitReady(ctx)
 }
