@@ -159,6 +159,10 @@ type Storage struct {
 	RetentionCheckInterval Duration `key:"retention_check_interval" default:"5m" unit:"duration"`
 	CompactionInterval     Duration `key:"compaction_interval" default:"15s" unit:"duration"`
 	CompactionRate         ByteSize `key:"compaction_rate" default:"64MiB" unit:"size"`
+	CompactionWorkers      int      `key:"compaction_workers" default:"0" unit:"number"`
+	CompactionMemory       ByteSize `key:"compaction_memory" default:"0" unit:"size"`
+	RecoveryWorkers        int      `key:"recovery_workers" default:"0" unit:"number"`
+	SyncWorkers            int      `key:"sync_workers" default:"0" unit:"number"`
 	ScrubPeriod            Duration `key:"scrub_period" default:"7d" unit:"duration"`
 	ScrubRate              ByteSize `key:"scrub_rate" default:"64MiB" unit:"size"`
 	FlushMessages          int64    `key:"flush_messages" default:"0" unit:"number"`
@@ -234,6 +238,7 @@ type Replication struct {
 	LagTimeMax    Duration `key:"lag_time_max" default:"10s" unit:"duration"`
 	FetchWaitMax  Duration `key:"fetch_wait_max" default:"500ms" unit:"duration"`
 	FetchMaxBytes ByteSize `key:"fetch_max_bytes" default:"10MiB" unit:"size"`
+	AppendWorkers int      `key:"append_workers" default:"0" unit:"number"`
 
 	ReplicaSelector string `key:"replica_selector" default:"leader" choices:"leader rack"`
 	IsolatedWrites  bool   `key:"isolated_writes" default:"false"`
@@ -263,6 +268,7 @@ type Limits struct {
 	ConnectionsMax     int      `key:"connections_max" default:"10000" unit:"number"`
 	ConnectionsMaxIdle Duration `key:"connections_max_idle" default:"10m" unit:"duration"`
 	InflightBytes      ByteSize `key:"inflight_bytes" default:"512MiB" unit:"size"`
+	FetchSessionsMax   int      `key:"fetch_sessions_max" default:"10000" unit:"number"`
 	PartitionsMax      int      `key:"partitions_max" default:"110000" unit:"number"`
 	ProducerStatesMax  int      `key:"producer_states_max" default:"0" unit:"number"`
 }

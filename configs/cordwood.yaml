@@ -190,6 +190,14 @@ storage:
   compaction_interval: 15s
   # Maximum compaction I/O in bytes per second. 0: no limit.
   compaction_rate: 64MiB
+  # Number of logs that are compacted at the same time. They share the rate and the memory. 0: one per 8 cores, from 1 to 8.
+  compaction_workers: 0
+  # Memory for the keys of compaction, 32 bytes each; more keys take several passes. 0: 1/32 of the memory, from 48MiB to 4GiB.
+  compaction_memory: 0
+  # Number of logs that are checked, opened or created at the same time. 0: two per core, from 4 to 64.
+  recovery_workers: 0
+  # Number of logs that are synced at the same time, for disk durability and at shutdown. 0: eight per core, from 32 to 256.
+  sync_workers: 0
   # Time within which the node reads all its logs and raft's files from disk, to find damage. 0s: only cordwood cluster scrub does.
   scrub_period: 7d
   # Maximum scrub I/O in bytes per second. The periodic scrub reads only as fast as its period requires. 0: no limit.
@@ -303,6 +311,8 @@ replication:
   fetch_wait_max: 500ms
   # Maximum size of a follower's fetch response.
   fetch_max_bytes: 10MiB
+  # Number of partitions of one leader node to which a follower appends at the same time. 0: one per 4 cores, from 2 to 8.
+  append_workers: 0
   # Which replica serves a consumer: leader, or rack for an in-sync replica whose node.rack equals the consumer's client.rack (KIP-392).
   # Set it on every node.
   replica_selector: leader
@@ -381,6 +391,8 @@ limits:
   # Memory for in-flight requests and responses across all connections. At least limits.request_max_bytes. In a container with a memory
   # limit, the node lowers it to a fifth of that limit and logs this at startup.
   inflight_bytes: 512MiB
+  # Maximum number of consumers' incremental fetch sessions. Further consumers send full fetch requests. 0: no sessions.
+  fetch_sessions_max: 10000
   # Maximum number of partitions with a replica on one node. Requests that would create more are rejected. Existing partitions always
   # load, and internal topics and reassignments may exceed it. The controller's value applies to every node, so set the same on all.
   partitions_max: 110000

@@ -33,11 +33,11 @@ func TestKafkaImageAlwaysTakesKafkasDefaults(t *testing.T) {
 func TestSummarizesVariablesForJava(t *testing.T) {
 	in := &input{environ: []string{
 		"KAFKA_HEAP_OPTS=-Xmx1G", "KAFKA_OPTS=-Dpassword=hunter2", "KAFKA_JMX_PORT=1", "KAFKA_JMX_HOSTNAME=h", "KAFKA_HOME=/opt/kafka",
-		"KAFKA_LOG4J_LOGGERS=a=WARN", "KAFKA_TOOLS_LOG4J_LOGLEVEL=ERROR", "KAFKA_NUM_IO_THREADS=8",
+		"KAFKA_LOG4J_LOGGERS=a=WARN", "KAFKA_TOOLS_LOG4J_LOGLEVEL=ERROR", "KAFKA_NUM_NETWORK_THREADS=8",
 	}}
 	require.Equal(t, []ValidationError{
 		{Origin: "KAFKA_HEAP_OPTS, KAFKA_JMX_HOSTNAME, KAFKA_JMX_PORT, KAFKA_LOG4J_LOGGERS, KAFKA_OPTS, KAFKA_TOOLS_LOG4J_LOGLEVEL",
 			Text: "ignored: Cordwood has no JVM, JMX or Log4j"},
-		{Origin: "KAFKA_NUM_IO_THREADS", Text: "has no counterpart in Cordwood and is ignored"},
+		{Origin: "KAFKA_NUM_NETWORK_THREADS", Text: "has no counterpart in Cordwood and is ignored"},
 	}, translate(in, kafkaVariables(in.environ), "box").warnings)
 }

@@ -32,6 +32,10 @@ var kafkaMappings = []kafkaMapping{
 	{"log.retention.check.interval.ms", "storage.retention_check_interval"},
 	{"log.cleaner.backoff.ms", "storage.compaction_interval"},
 	{"log.cleaner.io.max.bytes.per.second", "storage.compaction_rate"},
+	{"log.cleaner.threads", "storage.compaction_workers"},
+	{"log.cleaner.dedupe.buffer.size", "storage.compaction_memory"},
+	{"num.recovery.threads.per.data.dir", "storage.recovery_workers"},
+	{"num.io.threads", "storage.sync_workers"}, // Kafka syncs on these
 	{"log.flush.interval.messages", "storage.flush_messages"},
 	{"log.flush.interval.ms", "storage.flush_ms"},
 
@@ -60,6 +64,7 @@ var kafkaMappings = []kafkaMapping{
 	{"replica.lag.time.max.ms", "replication.lag_time_max"},
 	{"replica.fetch.wait.max.ms", "replication.fetch_wait_max"},
 	{"replica.fetch.response.max.bytes", "replication.fetch_max_bytes"},
+	{"num.replica.fetchers", "replication.append_workers"},
 	{"replica.selector.class", "replication.replica_selector"},
 
 	{"group.initial.rebalance.delay.ms", "groups.initial_rebalance_delay"},
@@ -83,6 +88,7 @@ var kafkaMappings = []kafkaMapping{
 	{"sasl.oauthbearer.sub.claim.name", "access.tokens.claim"},
 
 	{"socket.request.max.bytes", "limits.request_max_bytes"},
+	{"max.incremental.fetch.session.cache.slots", "limits.fetch_sessions_max"},
 	{"max.connections", "limits.connections_max"},
 	{"connections.max.idle.ms", "limits.connections_max_idle"},
 	{"queued.max.request.bytes", "limits.inflight_bytes"},

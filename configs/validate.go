@@ -248,6 +248,9 @@ func (c *checker) storage() {
 	if s.ProducerIDExpiration.Std().Milliseconds() < 1 {
 		c.errorf("storage.producer_id_expiration", "must be at least 1ms")
 	}
+	c.between("storage.compaction_workers", int64(s.CompactionWorkers), 0, maxWorkers)
+	c.between("storage.recovery_workers", int64(s.RecoveryWorkers), 0, maxWorkers)
+	c.between("storage.sync_workers", int64(s.SyncWorkers), 0, maxWorkers)
 	c.positive("storage.retention_check_interval", s.RetentionCheckInterval)
 	if s.ScrubPeriod != 0 && s.ScrubPeriod.Std() < time.Second {
 		c.errorf("storage.scrub_period", "must be at least 1s; 0s disables it")
@@ -263,6 +266,7 @@ func (c *checker) topics() {
 	c.between("topics.replication", int64(t.Replication), 1, math.MaxInt16)
 	c.between("topics.max_message_bytes", int64(t.MaxMessageBytes), 1, math.MaxInt32)
 	r := c.cfg.Replication
+	c.between("replication.append_workers", int64(r.AppendWorkers), 0, maxWorkers)
 	c.positive("replication.fetch_wait_max", r.FetchWaitMax)
 	if r.LagTimeMax < 2*r.FetchWaitMax {
 		c.errorf("replication.lag_time_max",
@@ -383,6 +387,7 @@ func (c *checker) limits() {
 	if l.ConnectionsMax < 1 {
 		c.errorf("limits.connections_max", "must be at least 1")
 	}
+	c.between("limits.fetch_sessions_max", int64(l.FetchSessionsMax), 0, math.MaxInt32)
 	c.between("limits.partitions_max", int64(l.PartitionsMax), 1, math.MaxInt32)
 	c.between("limits.producer_states_max", int64(l.ProducerStatesMax), 0, math.MaxInt32)
 	c.positive("limits.connections_max_idle", l.ConnectionsMaxIdle)
@@ -429,3 +434,6 @@ func isLoopback(host string) bool {
 	a, err := netip.ParseAddr(host)
 	return host == "localhost" || err == nil && a.IsLoopback()
 }
+
+// maxWorkers keeps a pool of workers that wait for the disk below the runtime's limit of 10,000 threads.
+const maxWorkers = 2048

@@ -97,6 +97,7 @@ type Broker struct {
 	audit        *audit.Recorder // nil if auditing is disabled
 	// subscribers are set before applyLoop starts and never change.
 	subscribers    []subscriber
+	workers        workerCounts
 	handlers       *api.Handlers
 	declared       *declaredTopics
 	server         *transport.Server

@@ -15,6 +15,7 @@ import (
 	"cordwood/fsm/metadata"
 	"cordwood/fsm/txn"
 	"cordwood/transport"
+	"cordwood/transport/api"
 	"cordwood/transport/dialect"
 )
 
@@ -37,6 +38,8 @@ func (b *Broker) limitUsage() []dialect.LimitUsage {
 		[]dialect.LimitUsage{producerUsage(b.dir.ProducerStates())},
 		transactionUsage(b.transactions.Usage(), b.cfg.Transactions.MaxIDs),
 		groupUsage(b.groups.Usage()),
+		fetchSessionUsage(b.handlers.FetchSessionUsage()),
+		[]dialect.LimitUsage{lagUsage(b.groups.LagUsage())},
 	)
 	isController, image := b.controller.IsController(), b.controller.Image()
 	if isController {
@@ -104,6 +107,22 @@ func serverUsage(s transport.Usage) []dialect.LimitUsage {
 		"a Produce request of %d bytes was rejected, and its retries will be; lower the producer's request size to %d bytes, or raise "+
 			"limits.request_max_bytes, which the container's memory limit caps", s.Oversized, s.RequestMax))
 	return []dialect.LimitUsage{connections, memory, request}
+}
+
+func fetchSessionUsage(u api.SessionUsage) []dialect.LimitUsage {
+	const consequence = "at the limit new consumers send full fetch requests, which cost more"
+	return []dialect.LimitUsage{
+		newUsage("limits.fetch_sessions_max", int64(u.Sessions), int64(u.MaxSessions), fmt.Sprintf(
+			"%d of %d fetch sessions are in use, and %s; raise limits.fetch_sessions_max", u.Sessions, u.MaxSessions, consequence)),
+		newUsage("fetch_session_partitions", int64(u.Partitions), int64(u.MaxPartitions), fmt.Sprintf(
+			"fetch sessions hold %d of %d partitions, and %s; add nodes", u.Partitions, u.MaxPartitions, consequence)),
+	}
+}
+
+func lagUsage(offsets, limit int) dialect.LimitUsage {
+	return newUsage("lag_offsets", int64(offsets), int64(limit), fmt.Sprintf(
+		"the lag of %d of %d committed offsets is measured, and further groups have no metrics or alerts; delete unused groups or add nodes",
+		offsets, limit))
 }
 
 func producerUsage(states, limit int64) dialect.LimitUsage {

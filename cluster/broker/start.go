@@ -24,7 +24,6 @@ import (
 )
 
 const (
-	inspectWorkers     = 4               // logs checked at the same time
 	inspectLogInterval = 2 * time.Second // between progress messages
 	requestTimeout     = 30 * time.Second
 	maxFetchBytes      = 55 << 20 // Kafka's fetch.max.bytes of a broker
@@ -135,6 +134,7 @@ func (b *Broker) newHandlers() *api.Handlers {
 		TxnLogs: b.newTxnLogs(), ImportLogs: b.replicas, SteadyLatency: b.replicas.SteadyLatency, TierAdmin: newTierAdmin(b),
 		Removed: b.history.LastRemoved, IsolatedFor: b.isolatedFor, SessionExpired: b.expiry.expired,
 	}, api.Options{Logger: b.log.With("component", "api"), Wall: b.wall,
+		FetchSessions: b.cfg.Limits.FetchSessionsMax, NoFetchSessions: b.cfg.Limits.FetchSessionsMax == 0,
 		WaitingBytes: b.cfg.Limits.InflightBytes.Int64() / 8, PackingBytes: b.cfg.Limits.InflightBytes.Int64() / 8})
 	if b.audit != nil {
 		handlers.Audit = b.audit.Note
@@ -167,7 +167,9 @@ func (b *Broker) openDir(ctx context.Context) error {
 		b.log.Log(ctx, level, "few file descriptors: accepting fewer connections than limits.connections_max; "+
 			"raise the limit of open files (ulimit -n)", "limit", limit, "connections", b.files.connections)
 	}
+	b.workers = workersHere(b.cfg)
 	dir, err := logstore.OpenDir(b.fs, b.cfg.Node.DataDir, logstore.DirOptions{
+		SyncWorkers: b.workers.sync, KeyMapBytes: b.workers.compactionMemory / int64(b.workers.compaction),
 		ActiveFiles: b.files.active, OpenFiles: b.files.sealed,
 		NodeID: b.cfg.Node.ID, BootID: b.bootID(), Reserve: b.cfg.Storage.ReserveFile.Int64(), DiskStop: b.cfg.Storage.DiskStop.Int64(),
 		RetentionInterval: b.cfg.Storage.RetentionCheckInterval.Std(), Logger: b.log.With("component", "log"),
@@ -209,7 +211,7 @@ func restrictPermissions(logs []*logstore.Found) (changed int, err error) {
 func (b *Broker) inspect(ctx context.Context) (err error) {
 	began := time.Now()
 	logged := began
-	b.inspection, err = b.dir.Inspect(ctx, inspectWorkers, func(done, total int) {
+	b.inspection, err = b.dir.Inspect(ctx, b.workers.recovery, func(done, total int) {
 		if now := time.Now(); now.Sub(logged) > inspectLogInterval {
 			logged = now
 			b.log.Info("checking logs", "done", done, "total", total)
@@ -327,6 +329,7 @@ func (b *Broker) openReplicas() error {
 		Logger: b.log.With("component", "replica"), Registerer: b.registry, Delay: b.delay(), Sure: b.holdsLeaderLease,
 		OnLeadership: b.onLeadership, CleanInterval: b.cfg.Storage.CompactionInterval.Std(), CleanRate: b.cfg.Storage.CompactionRate.Int64(),
 		FollowerReads: c.FollowerReads(), IsolatedWrites: c.IsolatedWrites, OnCommit: b.delays.observeCommit,
+		Workers: b.workers.recovery, SyncWorkers: b.workers.sync, AppendWorkers: b.workers.append, CleanWorkers: b.workers.compaction,
 		FetchBatches: b.fetchBatches, Yield: b.yield,
 	}
 	err := b.openTier(&opt)

@@ -2,6 +2,7 @@ package coordinator
 
 import (
 	"context"
+	"slices"
 	"sync"
 	"time"
 
@@ -12,8 +13,10 @@ import (
 
 const (
 	// maxPositions bounds the committed offsets whose lag one node measures, and so the number of per-group series.
-	maxPositions = 10_000
-	// measureTimeout bounds the requests to the partition leaders.
+	maxPositions = 1_000_000
+	// positionsPerQuery is the most that a leader accepts for one partition.
+	positionsPerQuery = 10_000
+	// measureTimeout bounds one query of the shards or the partition leaders.
 	measureTimeout = 5 * time.Second
 	// scrapeTimeout is how long a scrape waits before it falls back to the previous measurement.
 	scrapeTimeout = time.Second
@@ -66,10 +69,11 @@ func (r *LagSample) Topics() (out []TopicLag) {
 
 // measurement is the lag of this node's groups. It is immutable once done is closed.
 type measurement struct {
-	started time.Time
-	done    chan struct{}
-	samples []LagSample
-	dropped int // groups beyond maxPositions
+	started   time.Time
+	done      chan struct{}
+	samples   []LagSample
+	positions int
+	dropped   int // groups beyond maxPositions
 }
 
 // Readings returns the lag of this node's groups. dropped counts the groups omitted because there are too many
@@ -132,7 +136,8 @@ func (c *Coordinator) collectLag(m, previous *measurement) {
 		positions = append(positions, g.Positions...)
 		m.samples = append(m.samples, LagSample{Standing: g})
 	}
-	lags := c.opt.Ahead(ctx, positions)
+	m.positions = len(positions)
+	lags := c.queryLeaders(positions)
 	for i := range m.samples {
 		n := len(m.samples[i].Positions)
 		m.samples[i].Ahead, lags = lags[:n:n], lags[n:]
@@ -140,6 +145,29 @@ func (c *Coordinator) collectLag(m, previous *measurement) {
 	if previous != nil {
 		m.fill(previous)
 	}
+}
+
+// queryLeaders returns the lag at each position. Every query has its own timeout, so that the last groups are measured too.
+func (c *Coordinator) queryLeaders(positions []group.Position) (lags []PartitionLag) {
+	for some := range slices.Chunk(positions, positionsPerQuery) {
+		ctx, cancel := context.WithTimeout(c.ctx, measureTimeout)
+		lags = append(lags, c.opt.Ahead(ctx, some)...)
+		cancel()
+	}
+	return lags
+}
+
+// LagUsage returns how many committed offsets the last measurement of lag has covered, and their limit.
+func (c *Coordinator) LagUsage() (offsets, limit int) {
+	c.mu.RLock()
+	defer c.mu.RUnlock()
+	switch {
+	case c.measured == nil:
+		return 0, maxPositions
+	case c.measured.dropped > 0:
+		return maxPositions, maxPositions
+	}
+	return c.measured.positions, maxPositions
 }
 
 // groupStatuses returns the status of every loaded group, ordered by partition and name.

@@ -2,11 +2,13 @@ package coordinator_test
 
 import (
 	"context"
+	"fmt"
 	"sync/atomic"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/cluster/coordinator"
 	"cordwood/fsm/group"
@@ -68,4 +70,40 @@ func TestLagIsMeasuredOnRequestAndOutlivesSilentLeaders(t *testing.T) {
 	leader.Store(nil)
 	require.EqualValues(t, 4, lag(), "nobody waits long for a leader that hangs")
 	require.EqualValues(t, 3, queries.Load())
+}
+
+func TestEveryGroupHasItsLagBeyondOneQuery(t *testing.T) {
+	const groups, partitions = 300, 50
+	c, err := coordinator.New(coordinator.Options{
+		Image: metadata.NewState().Image,
+		Log:   &memLog{epoch: 1}, Group: group.DefaultOptions(), Exists: func(record.TopicID) bool { return true },
+		Ahead: func(_ context.Context, at []group.Position) (out []coordinator.PartitionLag) {
+			for _, p := range at[:min(len(at), 10_000)] {
+				out = append(out, coordinator.PartitionLag{End: groups, Left: partition.Left{Next: p.Offset}})
+			}
+			return out
+		},
+	})
+	require.NoError(t, err)
+	defer c.Close()
+	c.Lead(id, 1)
+	awaitReady(t, c)
+	want, got := map[string]int64{}, map[string]int64{}
+	for i := range int64(groups) {
+		req := commitOf(i)
+		req.Group = fmt.Sprint("g", i)
+		for p := int32(1); p < partitions; p++ {
+			req.Topics[0].Partitions = append(req.Topics[0].Partitions, kmsg.OffsetCommitRequestTopicPartition{Partition: p, Offset: i})
+		}
+		require.Zero(t, roundTrip[*kmsg.OffsetCommitResponse](t, c, req).Topics[0].Partitions[0].ErrorCode)
+		want[req.Group] = partitions * (groups - i)
+	}
+	var samples []coordinator.LagSample
+	require.Eventually(t, func() bool { samples, _ = c.Readings(); return samples != nil }, time.Minute, time.Millisecond)
+	for _, s := range samples {
+		got[s.Group] = s.Topics()[0].Records
+	}
+	require.Equal(t, want, got)
+	offsets, _ := c.LagUsage()
+	require.Equal(t, groups*partitions, offsets)
 }

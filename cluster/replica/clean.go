@@ -2,6 +2,7 @@ package replica
 
 import (
 	"context"
+	"sync"
 	"time"
 
 	"cordwood/cluster/internal/pace"
@@ -15,8 +16,7 @@ const cleanBurst = 10 * time.Millisecond
 
 // cleanLoop compacts logs one at a time, dirtiest first, and polls for more every CleanInterval.
 func (m *Manager) cleanLoop(ctx context.Context) {
-	var rate pace.Limiter
-	throttle := func(n int) error { return m.throttleCleaner(ctx, &rate, n) }
+	throttle := func(n int) error { return m.throttleCleaner(ctx, n) }
 	for loop.Sleep(ctx, m.opt.CleanInterval) {
 		for ctx.Err() == nil && m.cleanNext(throttle) != nil {
 		}
@@ -26,13 +26,26 @@ func (m *Manager) cleanLoop(ctx context.Context) {
 // cleanRatePoll is how often a waiting cleaner checks for a new rate, so that a mistakenly low one does not outlast its correction.
 const cleanRatePoll = 250 * time.Millisecond
 
-// throttleCleaner waits until n more bytes are within the compaction rate, or the rate changes.
-func (m *Manager) throttleCleaner(ctx context.Context, rate *pace.Limiter, n int) error {
-	if limit := m.compactionRate.Load(); limit != rate.Rate {
-		*rate = pace.Limiter{Rate: limit, Ahead: cleanBurst}
+// cleanPace is the rate limit of all cleaners together.
+type cleanPace struct {
+	mu      sync.Mutex // a leaf lock
+	limiter pace.Limiter
+}
+
+func (p *cleanPace) delay(n int, rate int64, now time.Time) time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if rate != p.limiter.Rate {
+		p.limiter = pace.Limiter{Rate: rate, Ahead: cleanBurst}
 	}
-	wait := rate.Delay(n, m.now())
-	for wait > 0 && m.compactionRate.Load() == rate.Rate && loop.Sleep(ctx, min(wait, cleanRatePoll)) {
+	return p.limiter.Delay(n, now)
+}
+
+// throttleCleaner waits until n more bytes are within the compaction rate, or the rate changes.
+func (m *Manager) throttleCleaner(ctx context.Context, n int) error {
+	rate := m.compactionRate.Load()
+	wait := m.cleanPace.delay(n, rate, m.now())
+	for wait > 0 && m.compactionRate.Load() == rate && loop.Sleep(ctx, min(wait, cleanRatePoll)) {
 		wait -= cleanRatePoll
 	}
 	return ctx.Err()

@@ -81,7 +81,7 @@
 // # Goroutines
 //
 // One fetcher for every leader node, one sender of ISR proposals, one loop for timeouts and retries, one for the disk's periodic
-// work and one for early writeback. While there is work: up to eight workers that sync logs, eight that repair them, and one that
+// work and one for early writeback. While there is work: Options.SyncWorkers that sync logs, eight that repair them, and one that
 // calls back. Waiting is done by the caller:
 // a connection's writer in Wait. An idle partition has no goroutine, no timer and no byte on the wire.
 //

@@ -6,7 +6,6 @@ import (
 
 	"github.com/stretchr/testify/require"
 
-	"cordwood/cluster/internal/pace"
 	"cordwood/fsm/metadata"
 	"cordwood/logstore"
 )
@@ -58,7 +57,7 @@ func TestNewCompactionRateEndsTheCleanersWait(t *testing.T) {
 	waiting, done := make(chan struct{}), make(chan error, 1)
 	cleaner := &Manager{opt: Options{Now: func() time.Time { close(waiting); return time.Unix(0, 0) }}}
 	cleaner.compactionRate.Store(1)
-	go func() { done <- cleaner.throttleCleaner(t.Context(), new(pace.Limiter), 1<<20) }()
+	go func() { done <- cleaner.throttleCleaner(t.Context(), 1<<20) }()
 	<-waiting
 	w.setBrokerConfig(1, metadata.SettingCompactionRate, "1.7976931348623157E308")
 	w.replayAll()

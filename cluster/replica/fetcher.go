@@ -57,6 +57,8 @@ type fetchedPartition struct {
 	streaming bool      // its last position belonged to a stream, and the next one may too
 	window    streamWindow
 
+	lastQueued chan struct{} // closed when its newest entry in the entryQueue is handled; of the fetcher's goroutine
+
 	pace *copyPace // set once a copyLimit applies
 }
 
@@ -243,7 +245,7 @@ func (f *fetcher) handleResponse(s *session, seq int64, resp *kmsg.FetchResponse
 	return err
 }
 
-// handleSmall processes a response except for its large partitions, which it returns for handleLarge.
+// handleSmall processes a response except for its large or slow entries, which it returns for handleLarge.
 func (f *fetcher) handleSmall(s *session, seq int64, resp *kmsg.FetchResponse, now time.Time) (large []partitionResponse, err error) {
 	if err := kerr.ErrorForCode(resp.ErrorCode); err != nil {
 		return nil, fmt.Errorf("fetch session with node %d: %w", f.leader, err)
@@ -264,8 +266,9 @@ func (f *fetcher) handleSmall(s *session, seq int64, resp *kmsg.FetchResponse, n
 			if fo == nil {
 				continue
 			}
-			if busy || len(a.RecordBatches) >= largeFetchBytes {
-				large = append(large, partitionResponse{fo, a})
+			x := f.newEntry(fo, a)
+			if busy || x.syncs || len(a.RecordBatches) >= largeFetchBytes {
+				large = append(large, x)
 			} else if err := f.handlePartition(seq, fo, a, now); err != nil {
 				return nil, err
 			}

@@ -47,7 +47,7 @@ type fetchConnection struct {
 	conn     Conn
 	session  *session
 	inflight []inflightFetch // oldest first
-	appends  appendQueue
+	appends  *entryQueue
 	// responded is when the last response was handled. The leader holds its requests one after the other, so a timeout counts from then.
 	responded time.Time
 }
@@ -61,7 +61,8 @@ type inflightFetch struct {
 
 // run fetches until the connection fails or ctx ends.
 func (c *fetchConnection) run(ctx context.Context) error {
-	defer func() { _ = c.appends.shrinkTo(0) }()
+	c.appends = newEntryQueue(&c.f.m.opt)
+	defer c.appends.drain()
 	timer := time.NewTimer(0)
 	defer timer.Stop()
 	for {
@@ -90,8 +91,8 @@ func (c *fetchConnection) run(ctx context.Context) error {
 		case <-c.f.woken:
 		case <-done:
 			oldest.arrived = c.arrivalOf(oldest.call)
-		case <-c.appends.oldestDone():
-			if err := c.appends.removeOldest(); err != nil {
+		case entry := <-c.appends.handled:
+			if err := c.appends.finish(entry); err != nil {
 				return err
 			}
 		case <-timer.C:
@@ -187,11 +188,11 @@ func (c *fetchConnection) receive(ctx context.Context) error {
 	if len(large) == 0 {
 		x.call.Release()
 	} else {
-		c.appends.add(func() error {
-			defer x.call.Release()
-			return c.f.handleLarge(x.seq, large, c.f.m.now())
-		})
-		err = c.appends.shrinkTo(queueLimit(c.f.window()))
+		handle := func(entry partitionResponse) error {
+			return c.f.handleLarge(x.seq, []partitionResponse{entry}, c.f.m.now())
+		}
+		c.appends.add(large, handle, x.call.Release)
+		err = c.appends.shrinkTo(c.f.queueLimit())
 	}
 	c.responded = c.f.m.now()
 	return err

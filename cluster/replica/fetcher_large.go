@@ -1,7 +1,6 @@
 package replica
 
 import (
-	"cmp"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -20,10 +19,10 @@ const (
 	maxQueuedResponses = 8 * maxQueuedEntries
 )
 
-// queueLimit returns how many responses may wait for handleLarge with this window.
-func queueLimit(window int) int {
-	if window == 1 {
-		return 1
+// queueLimit returns how many responses may wait for handleLarge.
+func (f *fetcher) queueLimit() int {
+	if f.window() == 1 {
+		return f.m.opt.AppendWorkers
 	}
 	return maxQueuedResponses
 }
@@ -51,8 +50,25 @@ func (f *fetcher) follows(fo *fetchedPartition) bool {
 }
 
 type partitionResponse struct {
-	fo   *fetchedPartition
-	resp *kmsg.FetchResponseTopicPartition
+	fo    *fetchedPartition
+	resp  *kmsg.FetchResponseTopicPartition
+	syncs bool // handling it waits for an fsync
+}
+
+// newEntry finds out whether an entry needs an fsync: to truncate the log, or to begin a leader epoch with disk durability. After a
+// failover many do, and the other partitions must not wait for them.
+func (f *fetcher) newEntry(fo *fetchedPartition, a *kmsg.FetchResponseTopicPartition) partitionResponse {
+	x := partitionResponse{fo: fo, resp: a}
+	if len(a.RecordBatches) > 0 {
+		first, err := record.ParseHeader(a.RecordBatches)
+		x.syncs = err == nil && first.LeaderEpoch != fo.p.log.LastEpoch() && fo.p.log.Config().Disk
+	} else if diverges := a.DivergingEpoch.EndOffset >= 0; diverges {
+		x.syncs = true
+		f.mu.Lock()
+		defer f.mu.Unlock()
+		fo.streaming = false // so that no position is sent before the truncation
+	}
+	return x
 }
 
 // handleLarge appends the partitions that handleSmall returned. It may run on another goroutine. An error closes the connection.
@@ -76,52 +92,4 @@ func (f *fetcher) addBusy(large []partitionResponse, by int) {
 	for _, x := range large {
 		x.fo.busy += by
 	}
-}
-
-// appendQueue runs tasks in the background, one after the other. It belongs to one goroutine. The zero value is empty.
-type appendQueue struct{ tasks []*appendTask }
-
-type appendTask struct {
-	done chan struct{}
-	err  error
-}
-
-func (q *appendQueue) add(work func() error) {
-	var previous chan struct{}
-	if len(q.tasks) > 0 {
-		previous = q.tasks[len(q.tasks)-1].done
-	}
-	task := &appendTask{done: make(chan struct{})}
-	q.tasks = append(q.tasks, task)
-	go func() {
-		defer close(task.done)
-		if previous != nil {
-			<-previous
-		}
-		task.err = work()
-	}()
-}
-
-// oldestDone returns a channel that is closed when the oldest task has ended; nil if there is none.
-func (q *appendQueue) oldestDone() <-chan struct{} {
-	if len(q.tasks) == 0 {
-		return nil
-	}
-	return q.tasks[0].done
-}
-
-// removeOldest waits for the oldest task and returns its error.
-func (q *appendQueue) removeOldest() error {
-	task := q.tasks[0]
-	q.tasks = q.tasks[1:]
-	<-task.done
-	return task.err
-}
-
-// shrinkTo waits until at most n tasks are left, and returns the first error.
-func (q *appendQueue) shrinkTo(n int) (err error) {
-	for len(q.tasks) > n {
-		err = cmp.Or(err, q.removeOldest())
-	}
-	return err
 }

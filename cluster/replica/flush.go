@@ -6,14 +6,11 @@ import (
 	"cordwood/fsm/partition"
 )
 
-// flushers is how many logs are synced at the same time. Batches that arrive during an fsync share the next one of their
-// log, so more workers help only where the disk handles several fsyncs at once.
-const flushers = 8
-
 // flushPool syncs the logs of partitions with disk durability. A partition is queued at most once, and one fsync of a log runs at a
-// time. An idle pool has no goroutine.
+// time: batches that arrive meanwhile share the next. An idle pool has no goroutine.
 type flushPool struct {
-	launch func() // starts a worker; steps are driven by hand in tests
+	maxWorkers int
+	launch     func() // starts a worker; steps are driven by hand in tests
 
 	// mu is a leaf lock.
 	mu      sync.Mutex
@@ -28,8 +25,8 @@ type flushState struct {
 	queued, running, again bool
 }
 
-func newFlushPool() *flushPool {
-	f := &flushPool{}
+func newFlushPool(workers int) *flushPool {
+	f := &flushPool{maxWorkers: workers}
 	f.launch = func() {
 		f.tasks.Add(1)
 		go f.work()
@@ -57,7 +54,7 @@ func (f *flushPool) add(p *Partition) {
 func (f *flushPool) push(p *Partition) {
 	p.flushing.queued = true
 	f.queue = append(f.queue, p)
-	if f.workers < flushers {
+	if f.workers < f.maxWorkers {
 		f.workers++
 		f.launch()
 	}

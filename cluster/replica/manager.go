@@ -59,6 +59,7 @@ type Manager struct {
 	sending, fetching throttle
 	copyLimits        atomic.Pointer[copyLimits] // nil unless a throttled reassignment is adding replicas to this node
 	copySpace         copySpace
+	cleanPace         cleanPace
 	compactionRate    atomic.Int64 // bytes per second; 0: no limit
 
 	launch func(f *fetcher) // starts a fetcher; tests drive the steps by hand
@@ -83,7 +84,7 @@ func NewManager(opt Options) (*Manager, error) {
 	m.launch = m.runFetcher
 	m.steady.origin = m.now()
 	m.alter = newAlterQueue(m)
-	m.flushes = newFlushPool()
+	m.flushes = newFlushPool(opt.SyncWorkers)
 	m.repairs.states = map[*Partition]*repairState{}
 	m.session.changed = loop.NewWaker()
 	m.orphans = loop.NewWaker()

@@ -56,7 +56,7 @@ type collector struct {
 	truncated, isrChanges, dropped, storageFree, storageOffline, clockHeld *prometheus.Desc
 	raised, wouldBe, completedBy, unmeasured                               *prometheus.Desc
 	steadyWait, stalled, waitedFor                                         *prometheus.Desc
-	compactions, compacted, uncleanable, throttled                         *prometheus.Desc
+	compactions, compacted, cleanBacklog, uncleanable, throttled           *prometheus.Desc
 	followerBytes, redirects                                               *prometheus.Desc
 	stable, txnProducer, txnAge, txnAgeMax                                 *prometheus.Desc
 	damaged, missing, storageTotal, pausedCopies                           *prometheus.Desc
@@ -106,6 +106,7 @@ func newCollector(m *Manager) *collector {
 		clockHeld:      d("clock_ahead_seconds", "How far the wall clock jumped ahead of the time that retention uses; a restart accepts it."),
 		compactions:    d("compactions_total", "Log compaction passes."),
 		compacted:      d("compacted_bytes_total", "Bytes of logs before and after these were compacted.", "state"),
+		cleanBacklog:   d("compaction_backlog_bytes", "Uncompacted bytes of the logs that exceed their min.cleanable.dirty.ratio."),
 		uncleanable:    d("uncleanable_replicas", "Replicas of compacted topics on this node whose last pass failed; the log names them."),
 		throttled:      d("throttled_replication_bytes_total", "Bytes of throttled replicas sent (role=leader) and fetched (follower).", "role"),
 		followerBytes:  d("follower_read_bytes_total", "Bytes of records that this node served to consumers as a follower."),
@@ -172,6 +173,7 @@ func (c *collector) Collect(ch chan<- prometheus.Metric) {
 	ch <- prometheus.MustNewConstMetric(c.compactions, prometheus.CounterValue, float64(done.Passes))
 	count(c.compacted, done.Before, "before")
 	count(c.compacted, done.After, "after")
+	gauge(c.cleanBacklog, float64(c.m.opt.Dir.CleanBacklog()))
 	gauge(c.uncleanable, float64(done.Uncleanable))
 }
 

@@ -53,6 +53,9 @@ type Options struct {
 	FetchMaxBytes int32         // 10 MiB: response size limit of a follower's fetch
 	PieceBytes    int32         // 256 KiB: the same per partition, and the least window of a stream
 	Workers       int           // 4: logs opened and created at the same time
+	SyncWorkers   int           // 8: logs synced at the same time
+	AppendWorkers int           // 1: large appends at the same time, for each leader node
+	CleanWorkers  int           // 1: logs compacted at the same time
 	CleanInterval time.Duration // 15 s: between scans for a log to compact
 	CleanRate     int64         // bytes per second that compaction may read and write; 0: no limit
 	// FollowerReads lets consumers fetch from a follower in their rack (KIP-392). The leader and the follower must both enable it.
@@ -94,6 +97,9 @@ func (o *Options) defaults() {
 	setDefault(&o.FetchMaxBytes, 10<<20)
 	setDefault(&o.PieceBytes, 256<<10)
 	setDefault(&o.Workers, 4)
+	setDefault(&o.SyncWorkers, 8)
+	setDefault(&o.AppendWorkers, 1)
+	setDefault(&o.CleanWorkers, 1)
 	setDefault(&o.CleanInterval, 15*time.Second)
 	if o.Logger == nil {
 		o.Logger = slog.New(slog.DiscardHandler)

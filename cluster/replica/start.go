@@ -27,7 +27,9 @@ func (m *Manager) Start(ctx context.Context, image *metadata.Image, reg Registra
 	m.background(m.periodicLoop)
 	m.background(m.diskLoop)
 	m.background(m.opt.Dir.RunWriteback)
-	m.background(m.cleanLoop)
+	for range m.opt.CleanWorkers {
+		m.background(m.cleanLoop)
+	}
 	m.background(m.repairLoop)
 	m.background(m.downloadLoop) // without a store too, so that a replica can say what it waits for
 	for i := 1; i < snapshotDownloads && m.opt.RemoteSnapshot != nil; i++ {

@@ -3,7 +3,6 @@ package replica
 import (
 	"bytes"
 	"context"
-	"errors"
 	"sync/atomic"
 	"testing"
 	"time"
@@ -213,16 +212,4 @@ func rawLog(t *testing.T, p *Partition) (all []byte) {
 		at = info.End
 	}
 	return all
-}
-
-func TestAppendQueueRunsTasksInOrder(t *testing.T) {
-	var q appendQueue
-	var order []int
-	gate, failure := make(chan struct{}), errors.New("failed")
-	q.add(func() error { <-gate; order = append(order, 1); return failure })
-	q.add(func() error { order = append(order, 2); return nil })
-	close(gate)
-	require.Equal(t, failure, q.shrinkTo(0))
-	require.Equal(t, []int{1, 2}, order)
-	require.Nil(t, q.oldestDone())
 }

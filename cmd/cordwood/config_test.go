@@ -18,14 +18,14 @@ func configFixture(t *testing.T, name, text string) string {
 }
 
 func TestConfigImportConvertsServerProperties(t *testing.T) {
-	file := configFixture(t, "server.properties", "node.id=1\nlog.dirs=data\nauto.create.topics.enable=true\nnum.io.threads=8\n")
+	file := configFixture(t, "server.properties", "node.id=1\nlog.dirs=data\nauto.create.topics.enable=true\nnum.network.threads=8\n")
 	r := cordwood(t, "", "", "config", "check", file)
 	require.Equal(t, cli.ExitConfig, r.code)
 	require.Contains(t, r.err, "Kafka's properties format")
 	require.Contains(t, r.err, "node.data_dir for log.dirs, topics.auto_create for auto.create.topics.enable")
 
 	r = cordwood(t, "", "", "config", "import", file, "--set", "node.rack=a")
-	require.Equal(t, "warning: num.io.threads: has no counterpart in Cordwood and is ignored\n", r.err)
+	require.Equal(t, "warning: num.network.threads: has no counterpart in Cordwood and is ignored\n", r.err)
 	require.Contains(t, r.out, "node:\n  data_dir: data\n  id: 1\n  rack: a\n")
 	imported := configFixture(t, "n.yaml", r.out)
 	require.Equal(t, result{out: imported + ": valid\n"}, cordwood(t, "", "", "config", "check", imported))

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"container/list"
 	"math"
 	"math/rand/v2"
 	"slices"
@@ -122,8 +123,9 @@ type fetchSession struct {
 
 	principal string // the session's owner; immutable
 
-	used time.Time // guarded by the cache's mu
-	size int       // partitions counted for it in the cache; guarded by the cache's mu
+	byUse *list.Element // guarded by the cache's mu
+	used  time.Time     // guarded by the cache's mu
+	size  int           // partitions counted for it in the cache; guarded by the cache's mu
 }
 
 // sentState is a partition's state in the last response.
@@ -136,6 +138,7 @@ type fetchSessions struct {
 	mu         sync.Mutex
 	limit      int
 	byID       map[int32]*fetchSession
+	byUse      list.List // least recently used first
 	partitions int
 }
 
@@ -269,34 +272,55 @@ func (c *fetchSessions) create(list fetchList, byID bool, img *metadata.Image, c
 	}
 	c.mu.Lock()
 	defer c.mu.Unlock()
-	if c.partitions+n > maxSessionPartitions || len(c.byID) >= c.limit && !c.evict(now) {
-		return nil
+	for c.partitions+n > maxSessionPartitions || len(c.byID) >= c.limit {
+		if !c.evict(now) {
+			return nil
+		}
 	}
 	for s.id == noSession || c.byID[s.id] != nil {
 		s.id = rand.Int32()
 	}
 	c.byID[s.id] = s
+	s.byUse = c.byUse.PushBack(s)
 	c.partitions += n
 	return s
 }
 
 // evict drops the least recently used session, if it has been idle for sessionIdle.
 func (c *fetchSessions) evict(now time.Time) bool {
-	var oldest *fetchSession
-	for _, s := range c.byID {
-		if oldest == nil || s.used.Before(oldest.used) {
-			oldest = s
-		}
+	if c.byUse.Len() == 0 {
+		return false
 	}
-	if oldest == nil || now.Sub(oldest.used) < sessionIdle {
+	oldest := c.byUse.Front().Value.(*fetchSession)
+	if now.Sub(oldest.used) < sessionIdle {
 		return false
 	}
 	c.drop(oldest)
 	return true
 }
 
+// SessionUsage is how much of a session cache is in use.
+type SessionUsage struct{ Sessions, MaxSessions, Partitions, MaxPartitions int }
+
+// FetchSessionUsage counts the fetch sessions that cannot be evicted.
+func (h *Handlers) FetchSessionUsage() SessionUsage { return h.sessions.usage(h.now()) }
+
+func (c *fetchSessions) usage(now time.Time) SessionUsage {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	u := SessionUsage{MaxSessions: c.limit, MaxPartitions: maxSessionPartitions}
+	for _, s := range c.byID {
+		if now.Sub(s.used) < sessionIdle {
+			u.Sessions++
+			u.Partitions += s.size
+		}
+	}
+	return u
+}
+
 func (c *fetchSessions) drop(s *fetchSession) {
 	delete(c.byID, s.id)
+	c.byUse.Remove(s.byUse)
 	c.partitions -= s.size
 }
 
@@ -327,6 +351,7 @@ func (c *fetchSessions) find(id int32, client fetcher, now time.Time) *fetchSess
 		return nil
 	}
 	s.used = now
+	c.byUse.MoveToBack(s.byUse)
 	return s
 }
 

@@ -266,8 +266,11 @@ func TestEvictsIdleFetchSessionsFirst(t *testing.T) {
 	require.NotZero(t, open(now.Add(sessionIdle)))
 	_, refused := c.open(fetchOf(12, first, 1), img, everybody, now)
 	require.Equal(t, kerr.FetchSessionIDNotFound, refused, "the one that was idle longest goes")
-	_, refused = c.open(fetchOf(12, second, 1), img, everybody, now)
+	_, refused = c.open(fetchOf(12, second, 1), img, everybody, now.Add(2*sessionIdle))
 	require.Nil(t, refused)
+	require.Equal(t, SessionUsage{1, 2, 1, maxSessionPartitions}, c.usage(now.Add(2*sessionIdle)), "an idle session does not count")
+	require.NotZero(t, open(now.Add(2*sessionIdle)), "it is evicted although it is newer")
+	require.Contains(t, c.byID, second)
 }
 
 // A partition that the limits left out comes before those that sent records the next time, or one that never runs dry would starve the

@@ -26,6 +26,8 @@ type Options struct {
 	Wall func() time.Time
 	// FetchSessions limits the incremental fetch sessions kept at once; 0 means 1000.
 	FetchSessions int
+	// NoFetchSessions makes every consumer send full fetch requests.
+	NoFetchSessions bool
 	// WaitingBytes limits what waiting fetches hold together; 0 means 64 MiB. Half of that is for admin requests that wait for a
 	// controller.
 	WaitingBytes int64
@@ -71,6 +73,9 @@ func New(deps Deps, opts Options) *Handlers {
 	h := &Handlers{Deps: deps, log: opts.Logger, now: opts.Now, wall: opts.Wall, sessions: newFetchSessions(opts.FetchSessions),
 		codecs: limit.NewSemaphore(limit.AllCPUsButOne()), logins: limit.NewPerKey(loginsPerAddress),
 		repairReads: limit.NewSemaphore(maxRepairReads)}
+	if opts.NoFetchSessions {
+		h.sessions.limit = 0
+	}
 	waiting := cmp.Or(opts.WaitingBytes, 64<<20)
 	h.adminMemoryMax, h.recompressMemoryMax = waiting/2, cmp.Or(opts.PackingBytes, 64<<20)
 	h.fetchMemory = semaphore.NewWeighted(waiting)
