@@ -57,7 +57,7 @@ var Imports = []Mutant{
 		{logstore, `l.dir.wall().UnixMilli(), l.config.Load().ImportedBelow); aborted {`, `l.dir.wall().UnixMilli(), 0); aborted {`},
 	}},
 	{"importRecoversProducers", "recovery brings imported producer state back", []Edit{
-		{logstore, `state.applyBatch(h, marker, now, importedBelow)`, `state.applyBatch(h, marker, now, min(importedBelow, 0))`},
+		{logstore, `r.state.applyBatch(h, marker, r.now, r.importedBelow)`, `r.state.applyBatch(h, marker, r.now, min(r.importedBelow, 0))`},
 	}},
 	{"importKeepsDeleted", "an imported transaction stays open after its batches were deleted", []Edit{
 		{logstore, `p.batches[len(p.batches)-1].lastOffset < start`, `false`},
