@@ -2,6 +2,7 @@ package configs
 
 import (
 	"math"
+	"net/url"
 	"path/filepath"
 	"strings"
 	"time"
@@ -10,7 +11,7 @@ import (
 // minUploadRate keeps a paced upload from looking like a stalled one.
 const minUploadRate = 1 << 20
 
-// tier checks what needs no environment. The node checks the S3 endpoint and credentials when it opens the store.
+// tier checks what needs no environment. The node checks the S3 credentials when it opens the store.
 func (c *checker) tier() {
 	t := c.cfg.Tier
 	isS3 := strings.HasPrefix(t.URL, "s3://")
@@ -36,12 +37,25 @@ func (c *checker) tier() {
 	}
 	if strings.ContainsAny(t.S3.Endpoint, "@?") {
 		c.errorf("tier.s3.endpoint", "must not hold credentials or parameters: write https://host:port")
+	} else if t.S3.Endpoint != "" && !isEndpoint(t.S3.Endpoint) {
+		c.errorf("tier.s3.endpoint", "must be http://host:port or https://host:port")
+	}
+	if t.S3.KMSKey != "" && !strings.EqualFold(t.S3.Encryption, "aws:kms") {
+		c.errorf("tier.s3.kms_key", "needs tier.s3.encryption aws:kms")
+	}
+	if t.S3.CredentialsFile != "" && !strings.EqualFold(t.S3.Auth, "static") {
+		c.errorf("tier.s3.credentials_file", "needs tier.s3.auth static")
 	}
 	for _, k := range defaultKeys() {
 		if !isS3 && strings.HasPrefix(k.Name, "tier.s3.") && c.src.Of(k.Name).Value != k.Default {
 			c.errorf(k.Name, "has no effect unless tier.url starts with s3://")
 		}
 	}
+}
+
+func isEndpoint(value string) bool {
+	u, err := url.Parse(value)
+	return err == nil && (u.Scheme == "http" || u.Scheme == "https") && u.Host != "" && strings.Trim(u.Path, "/") == ""
 }
 
 // isWithin reports whether path is dir or below it.

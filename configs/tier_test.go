@@ -18,6 +18,10 @@ func TestTierSettings(t *testing.T) {
 		{"{url: /var/lib/cordwood/tier}", `tier.url: "/var/lib/cordwood/tier" is inside node.data_dir`},
 		{"{url: /mnt/tier, s3: {region: eu}}", "tier.s3.region: has no effect unless tier.url starts with s3://"},
 		{"{upload_rate: 1KiB}", "tier.upload_rate: 1KiB is less than 1MiB; 0 means no limit"},
+		{"{url: 's3://bucket', s3: {endpoint: 's3.test:9000'}}", "tier.s3.endpoint: must be http://host:port or https://host:port"},
+		{"{url: 's3://bucket', s3: {endpoint: 'https://s3.test/bucket'}}", "tier.s3.endpoint: must be http://host:port"},
+		{"{url: 's3://bucket', s3: {kms_key: k}}", "tier.s3.kms_key: needs tier.s3.encryption aws:kms"},
+		{"{url: 's3://bucket', s3: {auth: web-identity, credentials_file: /f}}", "tier.s3.credentials_file: needs tier.s3.auth static"},
 		{"{timeout: 0s}", "tier.timeout: 0s is less than 1s"},
 	} {
 		_, _, faults := load(t, "tier: "+c.text+"\n", nil)

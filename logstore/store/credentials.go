@@ -37,6 +37,7 @@ func (o *S3Options) AWSKeys() (func() (credentials.Value, error), error) {
 }
 
 func (o *S3Options) credentials(transport http.RoundTripper) (*credentials.Credentials, error) {
+	transport = credentialsTransport{transport}
 	auth := cmp.Or(o.Auth, AuthStatic)
 	if auth != AuthStatic && o.CredentialsFile != "" {
 		return nil, fmt.Errorf("%s needs %s static", o.name("credentials"), o.name("auth"))
@@ -57,6 +58,25 @@ func (o *S3Options) credentials(transport http.RoundTripper) (*credentials.Crede
 		}), nil
 	}
 	return nil, fmt.Errorf("%s must be %s, %s or %s", o.name("auth"), AuthStatic, AuthWebIdentity, AuthInstanceRole)
+}
+
+var errCredentialsBusy = errors.New("the service that issues credentials is unavailable")
+
+// credentialsTransport marks the responses that are worth a retry. The library's errors lack their status.
+type credentialsTransport struct{ http.RoundTripper }
+
+var transientSTSCode = regexp.MustCompile(`<Code>(Throttling\w*|RequestLimitExceeded|IDPCommunicationError)</Code>`)
+
+func (t credentialsTransport) RoundTrip(req *http.Request) (*http.Response, error) {
+	resp, err := t.RoundTripper.RoundTrip(req)
+	if err != nil || resp.StatusCode < http.StatusBadRequest {
+		return resp, err
+	}
+	body, err := bufferBody(resp, maxErrorBytes)
+	if err != nil || isTransient(resp.StatusCode) || transientSTSCode.Match(body) {
+		return nil, fmt.Errorf("%w: %s", errCredentialsBusy, resp.Status)
+	}
+	return resp, nil
 }
 
 // staticProvider reads the keys again whenever they are marked as expired.

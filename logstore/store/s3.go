@@ -95,7 +95,12 @@ func openS3(location string, opt S3Options) (*s3, error) {
 		Creds: creds, Secure: endpoint.Scheme == "https", Transport: s.transport, MaxRetries: libraryAttempts, BucketLookup: lookup,
 		Region: cmp.Or(opt.Region, opt.Getenv("AWS_REGION"), opt.Getenv("AWS_DEFAULT_REGION")),
 	})
-	return s, err
+	if err != nil {
+		return nil, err
+	}
+	// The library would turn every AWS endpoint into a dual-stack one, for which a private endpoint has no DNS record.
+	s.client.SetS3EnableDualstack(strings.Contains(endpoint.Host, ".dualstack."))
+	return s, nil
 }
 
 var bucketLookups = map[string]minio.BucketLookupType{

@@ -1,7 +1,9 @@
 package store
 
 import (
+	"bytes"
 	"crypto/tls"
+	"encoding/xml"
 	"errors"
 	"fmt"
 	"io"
@@ -16,8 +18,9 @@ import (
 )
 
 func credentialsRejected(err error) bool {
-	rejections := []string{"ExpiredToken", "InvalidToken", "InvalidTokenId", "InvalidAccessKeyId", "SignatureDoesNotMatch"}
-	return slices.Contains(rejections, minio.ToErrorResponse(err).Code)
+	rejections := []string{"ExpiredToken", "InvalidToken", "InvalidTokenId", "InvalidAccessKeyId", "SignatureDoesNotMatch", "AccessDenied"}
+	response := minio.ToErrorResponse(err)
+	return slices.Contains(rejections, response.Code) || response.StatusCode == http.StatusUnauthorized
 }
 
 // explain adds S3's error code, and maps an error to those of this package.
@@ -50,10 +53,41 @@ func (s *s3) explainResponse(r minio.ErrorResponse) error {
 		return fmt.Errorf("%w: %s: %w", syscall.ENOSPC, r.Code, r)
 	case status == http.StatusForbidden, status == http.StatusUnauthorized: // the message may repeat parts of the credentials
 		return fmt.Errorf("%w: %s: check the S3 credentials and their policy", fs.ErrPermission, r.Code)
+	case status == http.StatusRequestEntityTooLarge, r.Code == "EntityTooLarge":
+		return fmt.Errorf("%w: %s", ErrSizeRejected, r.Code)
 	case status == http.StatusNotImplemented:
-	case status >= http.StatusInternalServerError, status == http.StatusTooManyRequests, status == http.StatusRequestTimeout,
-		r.Code == "RequestTimeout":
+	case isTransient(status), r.Code == "RequestTimeout":
 		return fmt.Errorf("%w: %s: %w", ErrUnavailable, r.Code, r)
 	}
 	return fmt.Errorf("%s: %w", r.Code, r)
+}
+
+func isTransient(status int) bool {
+	return status >= http.StatusInternalServerError || status == http.StatusTooManyRequests || status == http.StatusRequestTimeout
+}
+
+const maxErrorBytes = 64 << 10
+
+// bufferBody reads up to limit bytes of a response, and leaves them to be read again.
+func bufferBody(resp *http.Response, limit int64) ([]byte, error) {
+	body, err := io.ReadAll(io.LimitReader(resp.Body, limit))
+	err = errors.Join(err, resp.Body.Close())
+	resp.Body = io.NopCloser(bytes.NewReader(body))
+	return body, err
+}
+
+// checkNotFound rejects a 404 that is not S3's own, such as that of a proxy without a route. The library would report a missing object.
+func checkNotFound(resp *http.Response) error {
+	if resp.StatusCode != http.StatusNotFound {
+		return nil
+	}
+	body, err := bufferBody(resp, maxErrorBytes)
+	if err != nil {
+		return err
+	}
+	var own minio.ErrorResponse
+	if xml.Unmarshal(body, &own) != nil || own.Code == "" {
+		return errors.New("404 Not Found without an S3 error code: a proxy has no route to the service, or the endpoint is wrong")
+	}
+	return nil
 }

@@ -7,6 +7,7 @@ import (
 	"math"
 	"net/http"
 	"strings"
+	"time"
 
 	"github.com/minio/minio-go/v7"
 )
@@ -66,7 +67,7 @@ type pagesKey struct{}
 
 func countPage(req *http.Request) error {
 	requested, isListing := req.Context().Value(pagesKey{}).(pages)
-	token := req.URL.Query().Get("continuation-token")
+	token := continuationToken(req)
 	if !isListing || token == "" {
 		return nil
 	}
@@ -75,4 +76,31 @@ func countPage(req *http.Request) error {
 		return errors.New("the S3 service repeats a page of a listing")
 	}
 	return nil
+}
+
+func continuationToken(req *http.Request) string { return req.URL.Query().Get("continuation-token") }
+
+const (
+	pageAttempts = 7
+	pageBackoff  = 50 * time.Millisecond
+	maxPageBytes = 64 << 20
+)
+
+// sendPage repeats the request for a later page of a listing. The library cannot resume one, and a long listing that starts over after each
+// failure may never end.
+func (t *watchedTransport) sendPage(req *http.Request) (*http.Response, error) {
+	for attempt := 1; ; attempt++ {
+		resp, err := t.send(req)
+		if err == nil {
+			_, err = bufferBody(resp, maxPageBytes)
+		}
+		failed := err != nil || isTransient(resp.StatusCode)
+		if failed && attempt < pageAttempts && backOff(req.Context(), pageBackoff<<(attempt-1)) {
+			continue
+		}
+		if err != nil {
+			return nil, err
+		}
+		return resp, nil
+	}
 }

@@ -17,27 +17,37 @@ const (
 
 // retry repeats a call while the service is unavailable, so that its restart does not end a backup of hours. The library's own retries
 // last only seconds, and do not cover a response body. An endpoint that has never responded is probably wrong, and fails at once. The
-// first attempt that stalls is abandoned early; a later one gets all the time left. ctx has the watchdog of the call.
+// first attempt that stalls is abandoned early; a later one gets all the time left, and its progress counts from the first byte. ctx has
+// the watchdog of the call.
 func (s *s3) retry(ctx context.Context, call func(context.Context) error) error {
 	overall := watchdogOf(ctx)
 	stallLimit, backoff := overall.limit/4, firstBackoff
 	maxBackoff := overall.limit / 8
 	for {
 		stalled, err := s.attempt(ctx, stallLimit, call)
-		if stalled {
+		if stalled && stallLimit < overall.limit {
 			stallLimit = overall.limit
+			overall.startOver()
 		}
-		retriable := errors.Is(err, ErrUnavailable) && (stalled || s.transport.responded.Load())
+		retriable := errors.Is(err, ErrUnavailable) && (stalled || s.transport.responded.Load() || errors.Is(err, errCredentialsBusy))
 		if !retriable || overall.left() < 2*maxBackoff { // the last error says more than a timeout
 			return err
 		}
 		backoff = min(backoff, maxBackoff)
-		select {
-		case <-time.After(backoff/2 + rand.N(backoff/2+1)): // concurrent calls must not return together after SlowDown
-		case <-ctx.Done():
+		if !backOff(ctx, backoff) {
 			return err
 		}
 		backoff *= 2
+	}
+}
+
+// backOff returns false if ctx has ended.
+func backOff(ctx context.Context, backoff time.Duration) bool {
+	select {
+	case <-time.After(backoff/2 + rand.N(backoff/2+1)): // concurrent calls must not return together after SlowDown
+		return true
+	case <-ctx.Done():
+		return false
 	}
 }
 
@@ -65,6 +75,13 @@ func (t *watchedTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 	if err := countPage(req); err != nil {
 		return nil, err
 	}
+	if continuationToken(req) != "" {
+		return t.sendPage(req)
+	}
+	return t.send(req)
+}
+
+func (t *watchedTransport) send(req *http.Request) (*http.Response, error) {
 	w := watchdogOf(req.Context())
 	if req.Body != nil && req.Body != http.NoBody {
 		req = req.Clone(req.Context())
@@ -76,6 +93,9 @@ func (t *watchedTransport) RoundTrip(req *http.Request) (*http.Response, error) 
 		return nil, err
 	}
 	t.responded.Store(true)
+	if err := checkNotFound(resp); err != nil {
+		return nil, err
+	}
 	resp.Body = watchedBody{watchedReader{resp.Body, w}, resp.Body}
 	return resp, nil
 }

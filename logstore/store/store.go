@@ -19,6 +19,8 @@ var (
 	ErrOptions     = errors.New("invalid store")
 	ErrUnavailable = errors.New("the store is unavailable")
 	ErrTooLarge    = errors.New("the object is larger than expected")
+	// ErrSizeRejected means that a smaller object may be accepted.
+	ErrSizeRejected = errors.New("the store, or a proxy before it, rejects an object of this size")
 )
 
 // IsFull reports whether a write has failed for lack of space or quota.

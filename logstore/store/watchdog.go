@@ -13,6 +13,7 @@ import (
 type watchdog struct {
 	parent *watchdog // nil for a call
 	limit  time.Duration
+	began  time.Time
 
 	mu       sync.Mutex
 	timer    *time.Timer
@@ -24,7 +25,7 @@ type watchdogKey struct{}
 
 // watch returns a context that ends with ErrUnavailable as its cause after limit without progress.
 func watch(ctx context.Context, limit time.Duration) (_ context.Context, stop func()) {
-	w := &watchdog{parent: watchdogOf(ctx), limit: limit, deadline: time.Now().Add(limit)}
+	w := &watchdog{parent: watchdogOf(ctx), limit: limit, began: time.Now(), deadline: time.Now().Add(limit)}
 	ctx, cancel := context.WithCancelCause(context.WithValue(ctx, watchdogKey{}, w))
 	w.timer = time.AfterFunc(limit, func() { cancel(fmt.Errorf("%w: no response within %s", ErrUnavailable, limit)) })
 	return ctx, func() {
@@ -54,13 +55,24 @@ func (w *watchdog) reach(moved int64) {
 	if moved <= w.moved {
 		return
 	}
-	w.moved, w.deadline = moved, time.Now().Add(w.limit)
-	w.timer.Reset(w.limit)
+	limit := w.limit
+	if w.parent != nil { // a service needs longer to confirm a long upload, which is also costly to repeat
+		limit = max(limit, min(time.Since(w.began), w.parent.limit/2))
+	}
+	w.moved, w.deadline = moved, time.Now().Add(limit)
+	w.timer.Reset(limit)
 	if p := w.parent; p != nil {
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.reach(moved)
 	}
+}
+
+// startOver lets the next attempt count as progress from its first byte.
+func (w *watchdog) startOver() {
+	w.mu.Lock()
+	defer w.mu.Unlock()
+	w.moved = 0
 }
 
 // left returns the time until the context ends, unless more bytes move.
