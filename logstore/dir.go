@@ -107,7 +107,8 @@ type DirOptions struct {
 //
 // Lock order: filesMu (serializes writes to the directory's own files), Log.maintenanceMu, Log.mu, mu, then schedule.mu or sets.mu.
 type Dir struct {
-	localRetention atomic.Bool // see AllowLocalRetention
+	localRetention atomic.Bool                       // see AllowLocalRetention
+	requestProof   atomic.Pointer[func(*Log, int64)] // see RequireUploadProof
 
 	fs           vfs.FS
 	path         string

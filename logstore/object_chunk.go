@@ -178,3 +178,8 @@ func (c *Chunk) NextRecord(offset int64, committed bool) (next, timestamp int64,
 	}
 	return c.End, record.NoTimestamp, false
 }
+
+// IsAborted reports whether a batch of the chunk holds records of an aborted transaction.
+func (c *Chunk) IsAborted(h *record.Header) bool {
+	return h.IsTransactional() && !h.IsControl() && isAborted(c.txns, h)
+}

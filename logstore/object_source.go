@@ -20,6 +20,8 @@ type ObjectSpec struct {
 	Base          int64  // at or above the log start offset
 	// Further segments are joined while the object has at most MaxBytes, and their newest records are at most MaxSpanMS apart.
 	MaxBytes, MaxSpanMS int64
+	// CutBytes, if positive, ends the object inside a segment rather than let its batches exceed this size. It has at least one.
+	CutBytes int64
 }
 
 // ObjectSource reads as the bytes of an object. It keeps no copy of the batches and no file open, so a read fails or returns other
@@ -47,8 +49,48 @@ type objectPiece struct {
 // Errors: ErrNothingToUpload, record.ErrOffsetOutOfRange, ErrDamaged, ErrDirOffline, ErrClosed.
 func (l *Log) NewObject(spec ObjectSpec) (o *ObjectSource, err error) {
 	bound := l.Backlog(spec.Base).readyEnd
+	return l.buildObject(spec, func(b *objectBuilder, v *view) (int64, error) { return b.addReady(l, v, spec, bound) })
+}
+
+// RebuildObject builds an object for the offsets [spec.Base, end), which were uploaded before. Another replica may have done that, so
+// end need not be the end of a segment. It ignores the limits of spec, and has the errors of NewObject.
+func (l *Log) RebuildObject(spec ObjectSpec, end int64) (*ObjectSource, error) {
+	if end > l.UploadBound() {
+		return nil, ErrNothingToUpload
+	}
+	if err := l.sealBelow(end); err != nil {
+		return nil, err
+	}
+	return l.buildObject(spec, func(b *objectBuilder, v *view) (int64, error) {
+		for i := v.find(spec.Base); i < len(v.segs)-1 && v.segs[i].base < end; i++ {
+			if err := b.addSegment(l, v, i, end); err != nil {
+				return 0, err
+			}
+		}
+		if b.end != end {
+			return 0, fmt.Errorf("%w: no batch ends at %d", record.ErrOffsetOutOfRange, end)
+		}
+		return end, nil
+	})
+}
+
+// sealBelow rolls the active segment if it has records below an offset.
+func (l *Log) sealBelow(offset int64) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	v := l.view.Load()
+	if err := l.writable(); err != nil || v.active().base >= offset || v.size == 0 {
+		return err
+	}
+	return l.roll(v.end)
+}
+
+// fillObject adds batches of sealed segments to an object, and returns its end offset.
+type fillObject func(*objectBuilder, *view) (end int64, err error)
+
+func (l *Log) buildObject(spec ObjectSpec, fill fillObject) (o *ObjectSource, err error) {
 	err = l.withView("upload", func(v *view) error {
-		o, err = l.newObject(v, spec, bound)
+		o, err = l.newObject(v, spec, fill)
 		if err == nil && l.rewrites.Load() != v.rewrites {
 			return errLogChanged
 		}
@@ -57,35 +99,25 @@ func (l *Log) NewObject(spec ObjectSpec) (o *ObjectSource, err error) {
 	return o, err
 }
 
-func (l *Log) newObject(v *view, spec ObjectSpec, bound int64) (*ObjectSource, error) {
+func (l *Log) newObject(v *view, spec ObjectSpec, fill fillObject) (*ObjectSource, error) {
 	if spec.Base < v.start || spec.Base > v.end {
 		return nil, fmt.Errorf("%w: %d is outside of %d to %d", record.ErrOffsetOutOfRange, spec.Base, v.start, v.end)
 	}
 	b := objectBuilder{end: spec.Base, footer: &ObjectFooter{
 		Key: spec.Key, Previous: spec.Previous, Base: spec.Base, CreatedAt: l.dir.wall().UnixMilli(),
 	}}
-	first := v.find(spec.Base)
-	next := first
-	for ; next < len(v.segs)-1 && v.segs[next+1].base <= bound; next++ {
-		fits := b.bytes+v.segs[next].size <= spec.MaxBytes && v.segs[next].maxTS-v.segs[first].maxTS <= spec.MaxSpanMS
-		// Records without timestamps age from their upload, which older timestamps in the same object would override.
-		agesAlike := (v.segs[next].maxTS == record.NoTimestamp) == (v.segs[first].maxTS == record.NoTimestamp)
-		if b.bytes > 0 && !(fits && agesAlike) {
-			break
-		}
-		if err := b.addSegment(l, v, next); err != nil {
-			return nil, fmt.Errorf("segment %s: %w", v.segs[next].file, err)
-		}
+	end, err := fill(&b, v)
+	if err != nil {
+		return nil, err
 	}
 	if b.bytes == 0 {
 		return nil, ErrNothingToUpload
 	}
-	end := v.segs[next].base
 	aborted, err := l.abortedIn(v, spec.Base, end)
 	if err != nil {
 		return nil, err
 	}
-	snapshot, err := l.ProducerSnapshot(end)
+	snapshot, err := b.snapshot(l, v, end)
 	if err != nil {
 		return nil, err
 	}
@@ -100,10 +132,55 @@ type objectBuilder struct {
 	pieces [][]objectPiece // the batches of each chunk
 	end    int64           // offset after the last batch
 	bytes  int64           // of all batches
+
+	cutBytes int64 // see ObjectSpec
 }
 
-// addSegment adds the batches of segment i that end above the object's base.
-func (b *objectBuilder) addSegment(l *Log, v *view, i int) error {
+var errObjectFull = errors.New("the object is full")
+
+// addReady adds the segments that end at or below bound, as far as spec allows.
+func (b *objectBuilder) addReady(l *Log, v *view, spec ObjectSpec, bound int64) (end int64, err error) {
+	b.cutBytes = spec.CutBytes
+	first := v.find(spec.Base)
+	next := first
+	for ; next < len(v.segs)-1 && v.segs[next+1].base <= bound; next++ {
+		fits := b.bytes+v.segs[next].size <= spec.MaxBytes && v.segs[next].maxTS-v.segs[first].maxTS <= spec.MaxSpanMS
+		// Records without timestamps age from their upload, which older timestamps in the same object would override.
+		agesAlike := (v.segs[next].maxTS == record.NoTimestamp) == (v.segs[first].maxTS == record.NoTimestamp)
+		if b.bytes > 0 && !(fits && agesAlike) {
+			break
+		}
+		err := b.addSegment(l, v, next, math.MaxInt64)
+		if errors.Is(err, errObjectFull) {
+			return b.end, nil
+		}
+		if err != nil {
+			return 0, fmt.Errorf("segment %s: %w", v.segs[next].file, err)
+		}
+	}
+	return v.segs[next].base, nil
+}
+
+// snapshot returns the producer state at the object's end.
+func (b *objectBuilder) snapshot(l *Log, v *view, end int64) ([]byte, error) {
+	if v.segs[v.find(end)].base == end {
+		return l.ProducerSnapshot(end)
+	}
+	pieces := b.pieces[len(b.pieces)-1]
+	last := pieces[len(pieces)-1]
+	l.maintenanceMu.Lock()
+	defer l.maintenanceMu.Unlock()
+	if err := l.usable(); err != nil {
+		return nil, err
+	}
+	if current := l.view.Load(); current.start != v.start || current.rewrites != v.rewrites {
+		return nil, errLogChanged
+	}
+	return l.snapshotAfter(v, v.segs[:last.segment+1], boundary{last.filePosition + last.size, end})
+}
+
+// addSegment adds the batches of segment i that end above the object's base, and begin below bound.
+func (b *objectBuilder) addSegment(l *Log, v *view, i int, bound int64) error {
 	h, err := l.open(v, i)
 	if err != nil {
 		return err
@@ -114,11 +191,14 @@ func (b *objectBuilder) addSegment(l *Log, v *view, i int) error {
 		return err
 	}
 	defer r.close()
-	return r.each(math.MaxInt64, func(h *record.Header, batch []byte) error { return b.addBatch(h, batch, i, r.at.pos-h.Size()) })
+	return r.each(bound, func(h *record.Header, batch []byte) error { return b.addBatch(h, batch, i, r.at.pos-h.Size()) })
 }
 
 // addBatch adds the batch at pos of a segment. It computes the chunk's checksum from the verified bytes.
 func (b *objectBuilder) addBatch(h *record.Header, batch []byte, segment int, pos int64) error {
+	if b.cutBytes > 0 && b.bytes > 0 && b.bytes+h.Size() > b.cutBytes {
+		return errObjectFull
+	}
 	if err := b.addOffsets(h); err != nil {
 		return err
 	}

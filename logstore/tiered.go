@@ -4,6 +4,7 @@ import (
 	"errors"
 	"fmt"
 	"io/fs"
+	"math"
 	"time"
 
 	"cordwood/logstore/record"
@@ -58,8 +59,21 @@ func (c *LogConfig) localRetention() retention {
 	return retention{ms: c.LocalRetentionMS, bytes: c.LocalRetentionBytes, local: true}
 }
 
-// applyLocalRetention deletes the sealed segments that are uploaded and past local retention.
+// RequireUploadProof makes local retention call request instead of deleting the segments below an offset. request must not block. Its
+// receiver looks for those records in the object store, and then calls DeleteUploaded.
+func (d *Dir) RequireUploadProof(request func(l *Log, below int64)) { d.requestProof.Store(&request) }
+
+// DeleteUploaded applies local retention below an offset, up to which the caller has just seen the records in the object store.
+func (l *Log) DeleteUploaded(below int64) error {
+	return l.deleteUploaded(below, l.dir.expiryTime(), nil)
+}
+
+// applyLocalRetention deletes the sealed segments that are uploaded and past local retention, or requests the proof for that.
 func (l *Log) applyLocalRetention(now time.Time) error {
+	return l.deleteUploaded(math.MaxInt64, now, l.dir.requestProof.Load())
+}
+
+func (l *Log) deleteUploaded(below int64, now time.Time, requestProof *func(*Log, int64)) error {
 	l.maintenanceMu.Lock()
 	defer l.maintenanceMu.Unlock()
 	if !l.dir.localRetention.Load() || l.writable() != nil {
@@ -68,9 +82,13 @@ func (l *Log) applyLocalRetention(now time.Time) error {
 	v := l.view.Load()
 	// The high watermark too: only below it are this replica's records known to be the uploaded ones.
 	bound := min(l.remoteEnd.Load(), l.hw.Load(), v.active().base)
-	start, err := l.expiredBelow(l.config.Load().localRetention(), bound, now)
+	start, err := l.expiredBelow(l.config.Load().localRetention(), min(bound, below), now)
 	if err != nil || start <= v.start {
 		return err
+	}
+	if requestProof != nil {
+		(*requestProof)(l, start)
+		return nil
 	}
 	snapshot, err := l.producerSnapshot(start)
 	if err != nil {
@@ -120,12 +138,21 @@ func (l *Log) producerSnapshot(offset int64) ([]byte, error) {
 	if offset < v.segs[0].base || v.segs[v.find(offset)].base != offset {
 		return nil, l.wrapErr("snapshot", fmt.Errorf("%w: no segment begins at %d", record.ErrOffsetOutOfRange, offset))
 	}
-	state, from, err := l.newestSnapshot(v.segs[0].base, offset)
+	sealed := v.segs[:v.find(offset)]
+	if len(sealed) == 0 {
+		return l.snapshotAfter(v, nil, boundary{offset: offset})
+	}
+	return l.snapshotAfter(v, sealed, boundary{sealed[len(sealed)-1].size, offset})
+}
+
+// snapshotAfter returns the producer state at a boundary in the last of some sealed segments. The caller holds maintenanceMu.
+func (l *Log) snapshotAfter(v *view, sealed []*segment, at boundary) ([]byte, error) {
+	state, from, err := l.newestSnapshot(v.segs[0].base, at.offset)
 	if err != nil {
 		return nil, l.wrapErr("snapshot", err)
 	}
-	if sealed := v.segs[:v.find(offset)]; from < offset && len(sealed) > 0 {
-		_, skipped, err := l.replaySegments(state, sealed, sealed[len(sealed)-1].size, from, offset)
+	if from < at.offset && len(sealed) > 0 {
+		_, skipped, err := l.replaySegments(state, sealed, at.pos, from, at.offset)
 		if err == nil && len(skipped) > 0 {
 			err = skipped[0]
 		}

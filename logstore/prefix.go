@@ -1,0 +1,214 @@
+package logstore
+
+import (
+	"errors"
+	"fmt"
+	"math"
+	"slices"
+
+	"cordwood/logstore/record"
+	"cordwood/logstore/vfs"
+)
+
+const prefixSuffix = ".prefix" + tmpSuffix
+
+// Prefix collects committed batches below a log's start offset, and then lowers that offset. It brings records back from the object store
+// before tiering ends. The log keeps all that it has meanwhile, so its replica stays in sync. A log has one Prefix at a time.
+type Prefix struct {
+	l          *Log
+	start      int64
+	startEpoch int32
+	oldStart   int64
+	oldBase    int64 // of the log's first segment, which has the batches from there on already
+
+	end           int64 // of the batches so far
+	epochs        epochs
+	transactional bool
+	segs          []*segment // under temporary names
+	indexes       []*indexer
+	file          vfs.File // of the last of segs, until it is complete
+}
+
+// NewPrefix begins a prefix at start. startEpoch is the epoch of the record before it. The caller must close it.
+func (l *Log) NewPrefix(start int64, startEpoch int32) *Prefix {
+	v := l.view.Load()
+	return &Prefix{l: l, start: start, startEpoch: startEpoch, oldStart: v.start, oldBase: v.segs[0].base, end: start}
+}
+
+// Fill writes the prefix to temporary files. read returns at least one batch, of which the first holds offset.
+func (p *Prefix) Fill(read func(offset int64) ([]byte, error)) (err error) {
+	var batches []byte
+	for p.end < p.oldStart {
+		if len(batches) == 0 {
+			if batches, err = read(p.end); err != nil {
+				return err
+			}
+			if err := p.l.MayAppend(); err != nil {
+				return err
+			}
+		}
+		h, err := record.NextBatch(batches)
+		if err != nil {
+			return err
+		}
+		if err := p.add(&h, batches[:h.Size()]); err != nil {
+			return err
+		}
+		batches = batches[h.Size():]
+	}
+	return p.seal()
+}
+
+func (p *Prefix) add(h *record.Header, batch []byte) error {
+	continues := h.BaseOffset == p.end || p.end == p.start && h.BaseOffset < p.end && p.end < h.EndOffset()
+	overlapsLog := h.BaseOffset < p.oldBase && p.oldBase < h.EndOffset()
+	if !continues || overlapsLog || h.LeaderEpoch < p.epochs.last() {
+		return fmt.Errorf("%w: the copy of offset %d has the offsets %d to %d", record.ErrNotContiguous, p.end, h.BaseOffset, h.LastOffset())
+	}
+	p.epochs, _ = p.epochs.assign(h.LeaderEpoch, p.end)
+	p.end = h.EndOffset()
+	p.transactional = p.transactional || h.IsTransactional()
+	if h.BaseOffset >= p.oldBase {
+		return nil
+	}
+	s, err := p.segmentFor(h)
+	if err != nil {
+		return err
+	}
+	if _, err := p.file.WriteAt(batch, s.size); err != nil {
+		return p.l.dir.handleError(err)
+	}
+	s.size += h.Size()
+	s.end = h.EndOffset()
+	return nil
+}
+
+// segmentFor returns the last segment, or starts one if the batch does not fit.
+func (p *Prefix) segmentFor(h *record.Header) (*segment, error) {
+	if p.file != nil {
+		s := p.segs[len(p.segs)-1]
+		if s.size+h.Size() <= p.l.config.Load().SegmentBytes && h.LastOffset()-s.base <= math.MaxInt32 {
+			return s, nil
+		}
+	}
+	if err := p.seal(); err != nil {
+		return nil, err
+	}
+	s := p.l.foundSegment(h.BaseOffset, 0)
+	file, err := p.l.dir.fs.Create(s.file + prefixSuffix)
+	if err != nil {
+		return nil, p.l.wrapErr("extend", err)
+	}
+	p.file = file
+	p.segs = append(p.segs, s)
+	return s, nil
+}
+
+// seal syncs and indexes the open file, if there is one.
+func (p *Prefix) seal() error {
+	if p.file == nil {
+		return nil
+	}
+	err := errors.Join(syncFile(p.file), p.file.Close())
+	p.file = nil
+	if err != nil {
+		return p.l.dir.handleError(err)
+	}
+	s := p.segs[len(p.segs)-1]
+	x, err := p.l.indexFile(s, s.file+prefixSuffix, nil)
+	p.indexes = append(p.indexes, x)
+	return err
+}
+
+// Install durably lowers the log's start offset to that of a filled prefix. If it has transactions, the log then needs RebuildState.
+//
+// The start offset is written last. Until then a crash leaves segments below it, as an interrupted retention does.
+func (p *Prefix) Install() error {
+	l := p.l
+	l.maintenanceMu.Lock()
+	defer l.maintenanceMu.Unlock()
+	if err := l.writable(); err != nil {
+		return err
+	}
+	v, state := l.view.Load(), *l.state.Load()
+	otherHistory := state.startEpoch != record.NoEpoch && state.startEpoch != p.epochs.last()
+	if v.start != p.oldStart || v.segs[0].base != p.oldBase || otherHistory {
+		return l.wrapErr("extend", fmt.Errorf("%w: it does not continue the batches below offset %d", record.ErrNotContiguous, p.end))
+	}
+	if err := p.renameFiles(); err != nil {
+		return err
+	}
+	if err := p.publishSegments(); err != nil {
+		return err
+	}
+	if p.transactional {
+		l.markStale(l.view.Load().segs[0].base)
+		if err := l.storeDamage(); err != nil {
+			return err
+		}
+		if err := l.removeSnapshots(func(int64) bool { return true }); err != nil { // they may lack a transaction that began in the prefix
+			return err
+		}
+	}
+	state.start, state.startEpoch = p.start, p.startEpoch
+	if err := l.writeState(state); err != nil {
+		return err
+	}
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	l.publish(func(v *view) { v.start = p.start })
+	l.markChanged()
+	return nil
+}
+
+// renameFiles begins with the newest, so that a crash leaves no gap.
+func (p *Prefix) renameFiles() error {
+	l := p.l
+	for i, s := range slices.Backward(p.segs) {
+		if err := l.dir.fs.Rename(s.file+prefixSuffix, s.file); err != nil {
+			return l.dir.handleError(err)
+		}
+		if err := syncDir(l.dir.fs, l.path); err != nil {
+			return l.dir.handleError(err)
+		}
+		if err := l.writeIndexes(s, p.indexes[i]); err != nil {
+			return err
+		}
+	}
+	return nil
+}
+
+// publishSegments adds the segments and their epochs to the log, still below its start offset.
+func (p *Prefix) publishSegments() error {
+	l := p.l
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	joined := p.epochs
+	own, _ := l.epochs.Load().truncateFromStart(p.oldStart)
+	for _, e := range own {
+		if e.epoch > joined.last() {
+			joined = append(joined, e)
+		}
+	}
+	if err := l.writeEpochs(joined, true); err != nil {
+		return err
+	}
+	l.publish(func(v *view) {
+		v.segs = slices.Concat(p.segs, v.segs)
+		for _, s := range p.segs {
+			v.sealed += s.size
+		}
+	})
+	return nil
+}
+
+// Close removes the temporary files that are left.
+func (p *Prefix) Close() (err error) {
+	if p.file != nil {
+		err = p.file.Close()
+	}
+	for _, s := range p.segs {
+		err = errors.Join(err, p.l.dir.fs.RemoveAll(s.file+prefixSuffix))
+	}
+	return err
+}
