@@ -23,34 +23,39 @@ func handleOffsetForLeaderEpoch(h *Handlers, ctx context.Context, r *transport.R
 	}
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
 	img := h.Metadata.Image()
+	var remote remoteLookups
 	for i := range req.Topics {
 		t := &req.Topics[i]
 		topic, unknown := h.topicFor(r, toDescribe, img, t.Topic, [16]byte{}, false)
 		rt := kmsg.NewOffsetForLeaderEpochResponseTopic()
 		rt.Topic = t.Topic
+		rt.Partitions = make([]kmsg.OffsetForLeaderEpochResponseTopicPartition, len(t.Partitions))
 		for j := range t.Partitions {
-			p := &t.Partitions[j]
-			end, err := partition.EpochEnd{Epoch: -1, End: -1}, unknown
+			p, rp := &t.Partitions[j], &rt.Partitions[j]
+			rp.Partition, rp.LeaderEpoch, rp.EndOffset = p.Partition, -1, -1
+			lookup := func() {
+				end, err := h.Replicas.EpochEnd(record.PartitionID{Topic: topic.ID, Partition: p.Partition}, p.CurrentLeaderEpoch, p.LeaderEpoch)
+				rp.ErrorCode = code(err)
+				if err == nil {
+					rp.LeaderEpoch, rp.EndOffset = end.Epoch, end.End
+				}
+			}
 			switch {
 			case unknown != nil:
+				rp.ErrorCode = code(unknown)
 			case p.Partition < 0 || int(p.Partition) >= len(topic.Partitions):
-				err = partition.ErrUnknownPartition
+				rp.ErrorCode = code(partition.ErrUnknownPartition)
 			case p.CurrentLeaderEpoch < -1:
-				err = partition.ErrFencedLeaderEpoch
+				rp.ErrorCode = code(partition.ErrFencedLeaderEpoch)
+			case topic.Tier != nil:
+				limit.ReleaseSlot(ctx) // the lookup may wait for the object store
+				remote = append(remote, lookup)
 			default:
-				if topic.Tier != nil {
-					limit.ReleaseSlot(ctx) // the lookup may wait for the object store
-				}
-				end, err = h.Replicas.EpochEnd(record.PartitionID{Topic: topic.ID, Partition: p.Partition}, p.CurrentLeaderEpoch, p.LeaderEpoch)
+				lookup()
 			}
-			rp := kmsg.NewOffsetForLeaderEpochResponseTopicPartition()
-			rp.Partition, rp.ErrorCode, rp.LeaderEpoch, rp.EndOffset = p.Partition, code(err), end.Epoch, end.End
-			if err != nil {
-				rp.LeaderEpoch, rp.EndOffset = -1, -1
-			}
-			rt.Partitions = append(rt.Partitions, rp)
 		}
 		resp.Topics = append(resp.Topics, rt)
 	}
+	remote.run()
 	return body(resp)
 }

@@ -31,6 +31,7 @@ func handleListOffsets(h *Handlers, ctx context.Context, r *transport.Request) t
 	}
 	seen := map[fetchKey]bool{}
 	entry := map[string]int{}
+	var remote remoteLookups
 	deliveries := h.requestedDeliveries(r, req)
 	for i := range req.Topics {
 		t := &req.Topics[i]
@@ -42,6 +43,14 @@ func handleListOffsets(h *Handlers, ctx context.Context, r *transport.Request) t
 				continue
 			}
 			seen[key] = true
+			at, ok := entry[t.Topic]
+			if !ok {
+				at = len(resp.Topics)
+				entry[t.Topic] = at
+				rt := kmsg.NewListOffsetsResponseTopic()
+				rt.Topic = t.Topic
+				resp.Topics = append(resp.Topics, rt)
+			}
 			rp := kmsg.NewListOffsetsResponseTopicPartition()
 			rp.Partition = p.Partition
 			a := partition.ListOffsetsResult{Err: unknown, Offset: -1, Timestamp: -1, LeaderEpoch: -1}
@@ -66,27 +75,29 @@ func handleListOffsets(h *Handlers, ctx context.Context, r *transport.Request) t
 					ReadTo:             dialect.ReadTo(&p.UnknownTags),
 				}
 				deliveries.report(&query, &rp)
+				if byTime := p.Timestamp >= 0 || p.Timestamp == partition.MaxTimestamp; byTime && topic.Tier != nil {
+					n := len(resp.Topics[at].Partitions)
+					remote = append(remote, func() { setListedOffset(&resp.Topics[at].Partitions[n], h.Replicas.ListOffsets(ctx, query)) })
+					break
+				}
 				a = h.Replicas.ListOffsets(ctx, query)
 			}
-			rp.ErrorCode, rp.Offset, rp.Timestamp, rp.LeaderEpoch = code(a.Err), a.Offset, a.Timestamp, a.LeaderEpoch
-			if a.Err != nil {
-				rp.Offset, rp.Timestamp, rp.LeaderEpoch = -1, -1, -1
-			}
-			if len(a.Left) > 0 {
-				rp.UnknownTags.Set(dialect.TagLeft, dialect.EncodeLeft(a.Left...))
-			}
-			at, ok := entry[t.Topic]
-			if !ok {
-				at = len(resp.Topics)
-				entry[t.Topic] = at
-				rt := kmsg.NewListOffsetsResponseTopic()
-				rt.Topic = t.Topic
-				resp.Topics = append(resp.Topics, rt)
-			}
+			setListedOffset(&rp, a)
 			resp.Topics[at].Partitions = append(resp.Topics[at].Partitions, rp)
 		}
 	}
+	remote.run()
 	return body(resp)
+}
+
+func setListedOffset(rp *kmsg.ListOffsetsResponseTopicPartition, a partition.ListOffsetsResult) {
+	rp.ErrorCode, rp.Offset, rp.Timestamp, rp.LeaderEpoch = code(a.Err), a.Offset, a.Timestamp, a.LeaderEpoch
+	if a.Err != nil {
+		rp.Offset, rp.Timestamp, rp.LeaderEpoch = -1, -1, -1
+	}
+	if len(a.Left) > 0 {
+		rp.UnknownTags.Set(dialect.TagLeft, dialect.EncodeLeft(a.Left...))
+	}
 }
 
 // earliestSpecial is the lowest special timestamp that a version knows.
