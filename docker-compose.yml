@@ -8,7 +8,7 @@ services:
     image: cordwood:latest
     environment: { CORDWOOD_BROKERS: "n1:9092,n2:9092,n3:9092" }
     hostname: n1
-    volumes: ["./configs/docker/n1.yaml:/etc/cordwood/cordwood.yaml:ro", "n1:/var/lib/cordwood"]
+    volumes: ["./configs/docker/n1.yaml:/etc/cordwood/cordwood.yaml:ro", "n1:/var/lib/cordwood", "tier:/var/lib/cordwood.tier"]
     command: ["serve", "--config", "/etc/cordwood/cordwood.yaml"]
     ports: ["127.0.0.1:19092:19092", "127.0.0.1:8081:8080"]
     healthcheck: { test: ["CMD", "/cordwood", "health", "--local", "--config", "/etc/cordwood/cordwood.yaml"], interval: 1s, timeout: 3s, retries: 30 }
@@ -18,7 +18,7 @@ services:
     image: cordwood:latest
     environment: { CORDWOOD_BROKERS: "n1:9092,n2:9092,n3:9092" }
     hostname: n2
-    volumes: ["./configs/docker/n2.yaml:/etc/cordwood/cordwood.yaml:ro", "n2:/var/lib/cordwood"]
+    volumes: ["./configs/docker/n2.yaml:/etc/cordwood/cordwood.yaml:ro", "n2:/var/lib/cordwood", "tier:/var/lib/cordwood.tier"]
     command: ["serve", "--config", "/etc/cordwood/cordwood.yaml"]
     ports: ["127.0.0.1:29092:19092", "127.0.0.1:8082:8080"]
     healthcheck: { test: ["CMD", "/cordwood", "health", "--local", "--config", "/etc/cordwood/cordwood.yaml"], interval: 1s, timeout: 3s, retries: 30 }
@@ -28,7 +28,7 @@ services:
     image: cordwood:latest
     environment: { CORDWOOD_BROKERS: "n1:9092,n2:9092,n3:9092" }
     hostname: n3
-    volumes: ["./configs/docker/n3.yaml:/etc/cordwood/cordwood.yaml:ro", "n3:/var/lib/cordwood"]
+    volumes: ["./configs/docker/n3.yaml:/etc/cordwood/cordwood.yaml:ro", "n3:/var/lib/cordwood", "tier:/var/lib/cordwood.tier"]
     command: ["serve", "--config", "/etc/cordwood/cordwood.yaml"]
     ports: ["127.0.0.1:31092:19092", "127.0.0.1:8083:8080"]
     healthcheck: { test: ["CMD", "/cordwood", "health", "--local", "--config", "/etc/cordwood/cordwood.yaml"], interval: 1s, timeout: 3s, retries: 30 }
@@ -38,3 +38,4 @@ volumes:
   n1:
   n2:
   n3:
+  tier: # empty without make up TIER=1; always mounted, because down -v may skip a volume that no service uses

@@ -2,9 +2,6 @@
 version: "3.7"
 
 services:
-  n1: { environment: { CORDWOOD_TIER_URL: /var/lib/cordwood.tier }, volumes: ["tier:/var/lib/cordwood.tier"] }
-  n2: { environment: { CORDWOOD_TIER_URL: /var/lib/cordwood.tier }, volumes: ["tier:/var/lib/cordwood.tier"] }
-  n3: { environment: { CORDWOOD_TIER_URL: /var/lib/cordwood.tier }, volumes: ["tier:/var/lib/cordwood.tier"] }
-
-volumes:
-  tier:
+  n1: { environment: { CORDWOOD_TIER_URL: /var/lib/cordwood.tier } }
+  n2: { environment: { CORDWOOD_TIER_URL: /var/lib/cordwood.tier } }
+  n3: { environment: { CORDWOOD_TIER_URL: /var/lib/cordwood.tier } }

@@ -54,5 +54,6 @@ again=$(cw cluster info -o json | json 'd["clusterId"]')
 [ "$id" = "$again" ] || { echo "the cluster id changed from $id to $again"; exit 1; }
 cw verify across "$tmp/acked"
 say "it is the same cluster, $id, with every acknowledged record"
+docker volume inspect "${COMPOSE_PROJECT_NAME}_tier" >/dev/null # the base file owns it, so down -v removes it
 docker run --rm cordwood:latest demo | grep '^verdict: ok$'
 say "the demo works in a container"
