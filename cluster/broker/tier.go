@@ -1,6 +1,7 @@
 package broker
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 
@@ -25,7 +26,11 @@ func (b *Broker) openTier(replicas *replica.Options) error {
 		NodeID: b.cfg.Node.ID, Store: objects, Replicas: tierReplicas{b}, Controller: b.controller, Now: b.clock.Checked,
 		CacheBytes: cfg.CacheBytes.Int64(), RetentionInterval: b.cfg.Storage.RetentionCheckInterval.Std(),
 		Logger: b.log.With("component", "tier"),
+		TopicConfigs: func(image *metadata.Image, t *metadata.Topic) (map[string]string, []string) {
+			return b.handlers.TopicConfigValues(image, t)
+		},
 	})
+	b.dir.RequireUploadProof(b.tier.RequestProof)
 	replicas.RemoteReader, replicas.RemoteSnapshot = b.tier, b.tier.ProducerSnapshot
 	replicas.RemoteBatches = b.tier.Batches
 	return nil
@@ -40,15 +45,28 @@ func (b *Broker) runTier(ctx context.Context) {
 	b.tier.Run(ctx)
 }
 
-// addAwaitedRepairs adds this node's replicas that cannot restart at the remote end, because the last object is lost.
+// addAwaitedRepairs adds this node's replicas that cannot restart at the remote end, because the last object is lost, and those that do
+// not find their objects.
 func (b *Broker) addAwaitedRepairs(faults *dialect.TierFaults) {
 	image := b.controller.Image()
 	for id := range image.RemoteLogs() {
-		if why := b.replicas.AwaitsRepair(id); why != "" {
+		if why := cmp.Or(b.replicas.AwaitsRepair(id), b.awaitsProof(id)); why != "" {
 			p := dialect.TierPartition{Topic: image.TopicByID(id.Topic).Name, Partition: id.Partition}
 			addTierFault(faults, &p, fmt.Sprintf("the replica on node %d waits: %s", b.cfg.Node.ID, why))
 		}
 	}
+}
+
+// awaitsProof says why this node's replica applies no local retention although the store responds, or returns "".
+func (b *Broker) awaitsProof(id record.PartitionID) string {
+	if b.tier == nil {
+		return ""
+	}
+	if err := b.tier.Unproven(id); err != nil {
+		return fmt.Sprintf("it deletes no segment, because its store lacks uploaded records: %v; "+
+			"check that all nodes use the same bucket, and run cordwood tier check --repair", err)
+	}
+	return ""
 }
 
 // tierReplicas implements tier.Replicas.
@@ -77,6 +95,10 @@ func (r tierReplicas) CommitLogStart(ctx context.Context, p tier.Leader, start i
 }
 
 func (r tierReplicas) SetTierStore(id string) { r.b.replicas.SetTierStore(id) }
+
+func (r tierReplicas) Yield(ctx context.Context, id record.PartitionID, to int32) error {
+	return r.b.yield(ctx, id, to)
+}
 
 func tieredLeader(p tier.Leader) replica.TieredLeader {
 	return replica.TieredLeader{Topic: p.Topic, LeaderEpoch: p.LeaderEpoch, Remote: p.Remote, Log: p.Log}

@@ -52,8 +52,9 @@ func (a tierAdmin) Status(topic string) dialect.TierResponse {
 		if topic != "" && name != topic {
 			continue
 		}
-		if s, hosted := a.b.replicas.State(id); hosted && s.AwaitsRemote != "" {
-			status.Waiting = append(status.Waiting, dialect.TierWait{Topic: name, Partition: id.Partition, Reason: s.AwaitsRemote})
+		s, hosted := a.b.replicas.State(id)
+		if reason := cmp.Or(s.AwaitsRemote, a.b.awaitsProof(id)); hosted && reason != "" {
+			status.Waiting = append(status.Waiting, dialect.TierWait{Topic: name, Partition: id.Partition, Reason: reason})
 		}
 	}
 	return status
@@ -80,6 +81,14 @@ func (a tierAdmin) DeleteOrphans(ctx context.Context, id record.PartitionID) (di
 		return dialect.TierOrphans{}, withTierCode(errNoTierURL)
 	}
 	deleted, err := a.inspector().DeleteOrphans(ctx, id)
+	return deleted, withTierCode(err)
+}
+
+func (a tierAdmin) DeleteUnknown(ctx context.Context, id record.PartitionID) (dialect.TierOrphans, error) {
+	if a.inspector() == nil {
+		return dialect.TierOrphans{}, withTierCode(errNoTierURL)
+	}
+	deleted, err := a.inspector().DeleteUnknown(ctx, id)
 	return deleted, withTierCode(err)
 }
 
@@ -172,7 +181,7 @@ func describeTiered(topic string, number int32, s *tier.Status, store tier.Healt
 	p := dialect.TierPartition{
 		Topic: topic, Partition: number, LogStart: s.LogStart, LocalStart: max(s.LogStart, s.LocalStart), RemoteEnd: s.RemoteEnd,
 		LocalBytes: s.LocalBytes, RemoteBytes: s.RemoteBytes, Objects: s.Objects, PendingBytes: s.PendingBytes,
-		Blocked: blockerTexts[s.Blocked],
+		Blocked: blockerTexts[s.Blocked], TotalBytes: s.TotalBytes,
 	}
 	if !s.PendingSince.IsZero() {
 		p.PendingSeconds = int64(time.Since(s.PendingSince).Seconds())

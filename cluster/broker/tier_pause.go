@@ -16,6 +16,7 @@ func (b *Broker) pauseTierDeletion(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("check whether the data directory was restored: %w", err)
 	}
+	restored = restored || b.controller.UnconfirmedCopy()
 	if !restored || b.controller.Image().TierStoreID() == "" {
 		return nil
 	}

@@ -37,6 +37,7 @@ type Controller struct {
 
 	process         string             // identifies this process in probe responses
 	checkingRestore atomic.Bool        // the directory may be a stale copy, so this node does not vote yet
+	unconfirmedCopy atomic.Bool        // see UnconfirmedCopy
 	rollbackLogged  sync.Once          // a rollback of the directory is logged once
 	localBans       map[string]banKind // from a recovery, by directory id; set before the raft port opens
 	ready           atomic.Bool        // node.raft is set
@@ -101,6 +102,7 @@ func (c *Controller) Start(ctx context.Context) error {
 		return errors.Join(err, n.close())
 	}
 	c.hasState.Store(hasState)
+	c.unconfirmedCopy.Store(hasState && c.opt.Directory.Copied())
 	if hasState && c.auth.dependsOnLevel() {
 		// Raft applies its log only after it has contacted a leader, but the metadata level decides whom it may contact.
 		if image, err := n.replayUntilLevel(metadata.AccessLevel); err != nil {
@@ -255,6 +257,7 @@ func (c *Controller) self() probeResponse {
 		ClusterID: c.clusterID(), HasState: c.hasState.Load(), GossipAddress: c.opt.GossipAddress, RaftAddress: c.opt.RaftAdvertise,
 		Join: c.opt.Join, MaxLevel: metadata.LatestLevel, Process: c.process, Age: c.opt.Directory.Age(),
 		CheckingRestore: c.checkingRestore.Load(),
+		Original:        !c.unconfirmedCopy.Load(),
 		Clean:           c.opt.Directory.Clean(), Bans: c.unreplicatedBans(),
 	}
 	if c.ready.Load() {

@@ -59,6 +59,8 @@ type probeResponse struct {
 	Leader          raft.ServerID  `json:"leader,omitempty"`  // that the node follows; itself if it leads
 	Voters          int            `json:"voters,omitempty"`  // in raft's configuration
 	Mark            *logstore.Mark `json:"mark,omitempty"`    // latest known state of the sender's directory, or nil
+	// Original is set if the directory was no copy when the process started, or a voter with Original has confirmed it.
+	Original bool `json:"original,omitempty"`
 	// Ban is set if a cluster recovery has banned the sender's directory.
 	Ban banKind `json:"fate,omitempty"`
 	// Bans come from a recovery on this node and are not in its metadata yet.

@@ -60,6 +60,7 @@ func (c *Controller) checkRestore(ctx context.Context, s *stream, f restoreState
 		}
 		step, why := decideRestore(f)
 		if step != restoreWait {
+			c.unconfirmedCopy.Store(f.Copied && !f.countConfirmations().original)
 			return c.applyRestoreAction(step, why)
 		}
 		s.withoutRaft.Store(true)
@@ -76,6 +77,10 @@ func (c *Controller) checkRestore(ctx context.Context, s *stream, f restoreState
 		}
 	}
 }
+
+// UnconfirmedCopy reports whether this node runs on a copied directory that only other copies have confirmed. They have lost nothing, but
+// the cluster from which they were copied may still be running.
+func (c *Controller) UnconfirmedCopy() bool { return c.unconfirmedCopy.Load() }
 
 func (c *Controller) applyRestoreAction(step restoreAction, why string) error {
 	log := c.log.With("dir", c.opt.DataDir, "reason", why)
@@ -125,6 +130,7 @@ func (c *Controller) collectRestoreState(ctx context.Context, f *restoreState, d
 // rejoinFromCopy waits until the others have a leader, and returns ErrRejoin. It is for a copy in which raft's store cannot be opened,
 // as one that was copied while it was written may be.
 func (c *Controller) rejoinFromCopy(ctx context.Context, damaged error) error {
+	c.unconfirmedCopy.Store(true)
 	s, err := openStream(c.auth, c.serveProbe, c.log)
 	if err != nil {
 		return err

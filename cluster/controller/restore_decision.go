@@ -175,9 +175,10 @@ func (f *restoreState) activeLeader() string {
 
 // confirmations summarizes the responses of the other voters.
 type confirmations struct {
-	others  int  // voters besides this node
-	confirm int  // those that have a mark for this directory, and passed their own restore check or shut down cleanly
-	pair    bool // the last of them passed its restore check and has a configuration of two voters
+	others   int  // voters besides this node
+	confirm  int  // those that have a mark for this directory, and passed their own restore check or shut down cleanly
+	original bool // one of those is not a copy itself
+	pair     bool // the last of them passed its restore check and has a configuration of two voters
 }
 
 func (f *restoreState) countConfirmations() (v confirmations) {
@@ -195,6 +196,7 @@ func (f *restoreState) countConfirmations() (v confirmations) {
 		reliable := !a.CheckingRestore || a.Clean
 		if hasMark && reliable {
 			v.confirm++
+			v.original = v.original || a.Original
 		}
 		v.pair = !a.CheckingRestore && a.Voters == 2
 	}

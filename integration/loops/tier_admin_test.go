@@ -3,6 +3,7 @@
 package loops
 
 import (
+	"encoding/json"
 	"fmt"
 	"net/http"
 	"os"
@@ -84,6 +85,18 @@ func TestTierCommandsSayWhereTheRecordsAre(t *testing.T) {
 	require.Len(t, records.Records, 2)
 	require.Positive(t, c.MetricSum("cordwood_tier_remote_bytes"))
 	c.awaitHealth(0, "")
+	e2e.AwaitEqual(t, c.tierStatus().Partitions[0].RemoteBytes, func() int64 {
+		var sizes struct {
+			Topics map[string]struct{ Bytes int64 }
+		}
+		require.Equal(t, http.StatusOK, consoleClient{}.request(t, c.Nodes[0].HTTP, "GET", "/v1/sizes", nil, &sizes))
+		return sizes.Topics["orders"].Bytes
+	})
+	e2e.Await(t, e2e.LongWait, "a verdict that names the store", func() error {
+		var overview json.RawMessage
+		require.Equal(t, http.StatusOK, consoleClient{}.request(t, c.Nodes[0].HTTP, "GET", "/v1/cluster", nil, &overview))
+		return e2e.Check(strings.Contains(string(overview), "only copy of the older records of 1 tiered partition"), string(overview))
+	})
 
 	end := c.BeginTransaction("orders", "open")
 	e2e.Await(t, e2e.LongWait, "the blocking producer", func() error {
@@ -277,4 +290,24 @@ func (r *alertRun) tieredStorage() {
 	c.Send("orders", 0, "needs the manifest")
 	r.fires("TierUnreadable")
 	r.fires("TierUploadsStalled", "instance", c.Nodes[0].HTTP)
+}
+
+func TestTierCheckFailsForWhatTheUserMayNotSee(t *testing.T) {
+	e2e.OptIn(t, "tiering")
+	e2e.Parallel(t)
+	opt := e2e.WithSASL(t)
+	opt.Settings += fmt.Sprintf("\ntier: { url: %q }", t.TempDir())
+	c := &tieredCluster{Cluster: e2e.Start(t, 1, opt), t: t}
+	c.createTiered("orders", 1)
+	c.createTiered("payroll", 1)
+	password := e2e.SecretFile(t, alicePassword)
+	c.CLI("user", "add", "alice", "--new-password-file", password).RequireExit(0)
+	check := func() e2e.Result {
+		return e2e.At(t, c.BootstrapOf("login")...).CLI("tier", "check", "--user", "alice", "--password-file", password)
+	}
+	for _, resource := range []string{"--cluster", "--topic orders", "--topic payroll"} {
+		require.NotContains(t, check().RequireExit(6).Output(), "no tiered partitions")
+		c.CLIf("acl add --user alice --operation describe %s", resource).RequireExit(0)
+	}
+	check().RequireExit(0)
 }

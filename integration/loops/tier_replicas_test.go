@@ -158,6 +158,9 @@ func TestTierIsEnabledAndDisabledOnALiveTopic(t *testing.T) {
 	c.DeleteRecords("orders", 0, 1)
 	c.AlterConfig("orders", "remote.storage.enable", "true")
 	c.fill("orders", "d")
+	for _, n := range c.Nodes {
+		e2e.AwaitEqual(t, []string{segmentName(4)}, func() []string { return localSegments(t, n, "orders") })
+	}
 	require.Equal(t, []string{"1:b", "2:c", "3:d"}, c.CommittedValues("orders"))
 	c.AlterConfig("orders", "local.retention.ms", "-2")
 	c.AwaitMetadata()

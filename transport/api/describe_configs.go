@@ -145,7 +145,23 @@ func (h *Handlers) topicConfigs(img *metadata.Image, name string) ([]configEntry
 	if err != nil {
 		return nil, err
 	}
-	dynamic := img.DynamicConfigs(h.Node.ID).ForTopic(name)
+	return h.topicEntries(img, t), nil
+}
+
+// TopicConfigValues returns what DescribeConfigs says of a topic: the effective values, and the names of those that are set on it.
+func (h *Handlers) TopicConfigValues(img *metadata.Image, t *metadata.Topic) (values map[string]string, overrides []string) {
+	values = map[string]string{}
+	for _, e := range h.topicEntries(img, t) {
+		values[e.name] = e.value
+		if e.source == kmsg.ConfigSourceDynamicTopicConfig {
+			overrides = append(overrides, e.name)
+		}
+	}
+	return values, overrides
+}
+
+func (h *Handlers) topicEntries(img *metadata.Image, t *metadata.Topic) []configEntry {
+	dynamic := img.DynamicConfigs(h.Node.ID).ForTopic(t.Name)
 	minISR, own := h.defaultMinISR(dynamic, t), recordSettings(t)
 	var l []configEntry
 	for _, s := range metadata.Settings() {
@@ -159,7 +175,7 @@ func (h *Handlers) topicConfigs(img *metadata.Image, name string) ([]configEntry
 		}
 		l = append(l, e)
 	}
-	return l, nil
+	return l
 }
 
 // defaultMinISR is min.insync.replicas of a topic where it does not set it.

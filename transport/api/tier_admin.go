@@ -32,6 +32,11 @@ type TierAdmin interface {
 	Backlogged() bool
 }
 
+// unknownDeleter is a TierAdmin that also deletes objects whose records the log lacks.
+type unknownDeleter interface {
+	DeleteUnknown(ctx context.Context, id record.PartitionID) (dialect.TierOrphans, error)
+}
+
 var (
 	errNoTierAdmin = apiErrorf(kerr.UnsupportedVersion, "this node has no tiered storage")
 	errTierBacklog = apiErrorf(kerr.ThrottlingQuotaExceeded, "too much waits for its upload to the object store; see cordwood tier status")
@@ -76,6 +81,9 @@ func (h *Handlers) inspectTier(ctx context.Context, r *transport.Request, field 
 // authorizedTierStatus applies the ACLs of ListOffsets to partitions, and those of DescribeProducers to producer ids.
 func (h *Handlers) authorizedTierStatus(r *transport.Request, s dialect.TierResponse) dialect.TierResponse {
 	hidden := func(topic string) bool { return !h.authorizeNoAudit(r, toDescribe, onTopic, topic) }
+	for t := range h.Metadata.Image().Topics() {
+		s.Hidden = s.Hidden || t.Tier != nil && hidden(t.Name)
+	}
 	s.Partitions = slices.DeleteFunc(s.Partitions, func(p dialect.TierPartition) bool { return hidden(p.Topic) })
 	s.Waiting = slices.DeleteFunc(s.Waiting, func(w dialect.TierWait) bool { return hidden(w.Topic) })
 	for i := range s.Partitions {
@@ -95,7 +103,7 @@ func (h *Handlers) changeTier(r *transport.Request, req *kmsg.AlterPartitionAssi
 		return resp
 	}
 	only := func(err error) kmsg.Response { return respond(dialect.TierResponse{}, err) }
-	q, err := h.tierRequest(field, dialect.TierRepair, dialect.TierDeleteOrphans, dialect.TierResume)
+	q, err := h.tierRequest(field, dialect.TierRepair, dialect.TierDeleteOrphans, dialect.TierDeleteUnknown, dialect.TierResume)
 	if err == nil && len(req.Topics) > 0 {
 		err = apiErrorf(kerr.InvalidRequest, "a request on tiered storage cannot reassign partitions")
 	}
@@ -120,7 +128,15 @@ func (h *Handlers) changeTier(r *transport.Request, req *kmsg.AlterPartitionAssi
 			repaired, err := h.TierAdmin.Repair(ctx, id)
 			return respond(dialect.TierResponse{Repaired: repaired}, err)
 		}
-		deleted, err := h.TierAdmin.DeleteOrphans(ctx, id)
+		remove := h.TierAdmin.DeleteOrphans
+		if q.Action == dialect.TierDeleteUnknown {
+			deleter, ok := h.TierAdmin.(unknownDeleter)
+			if !ok {
+				return only(errNoTierAdmin)
+			}
+			remove = deleter.DeleteUnknown
+		}
+		deleted, err := remove(ctx, id)
 		return respond(dialect.TierResponse{Deleted: deleted}, err)
 	})
 }
@@ -185,6 +201,9 @@ func auditTier(a *audit, field []byte) {
 	case dialect.TierRepair:
 		after["result"] = result.Repaired
 		a.addEvent("repair the remote log of", typeTopic, q.Topic, code, nil, after)
+	case dialect.TierDeleteUnknown:
+		after["objects"] = strconv.Itoa(result.Deleted.Objects)
+		a.addEvent("delete unknown objects of", typeTopic, q.Topic, code, nil, after)
 	case dialect.TierDeleteOrphans:
 		after["objects"] = strconv.Itoa(result.Deleted.Objects)
 		a.addEvent("delete orphaned objects of", typeTopic, q.Topic, code, nil, after)

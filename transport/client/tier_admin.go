@@ -18,8 +18,9 @@ import (
 // TierStatus is the state of tiered storage.
 type TierStatus struct {
 	DeletionPaused bool            `json:"deletionPaused"`
-	Nodes          []TierNode      `json:"nodes"`      // the live ones, by id
-	Partitions     []TierPartition `json:"partitions"` // by topic and number
+	Nodes          []TierNode      `json:"nodes"`            // the live ones, by id
+	Partitions     []TierPartition `json:"partitions"`       // by topic and number
+	Hidden         bool            `json:"hidden,omitempty"` // further tiered topics exist, which the user may not describe
 }
 
 // TierNode is one node's view of the object store.
@@ -59,6 +60,7 @@ func (c *Client) TierStatus(ctx context.Context, names ...string) (*TierStatus, 
 		s.Partitions = append(s.Partitions, unreportedTierPartition(p))
 	}
 	for node, report := range reports {
+		s.Hidden = s.Hidden || report.Hidden && len(names) == 0
 		for _, p := range report.Partitions {
 			if i, ok := at[TopicPartition{p.Topic, p.Partition}]; ok && s.Partitions[i].Leader == node {
 				s.Partitions[i].TierPartition, s.Partitions[i].Unknown = p, ""

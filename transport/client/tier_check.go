@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -22,6 +23,7 @@ type TierCheckOptions struct {
 	Deep          bool // read every record, not only the footers
 	Repair        bool
 	DeleteOrphans bool
+	DeleteUnknown bool // delete objects whose records the log lacks, which loses them
 }
 
 // TierCheck is the result of checking one partition's remote log.
@@ -32,7 +34,8 @@ type TierCheck struct {
 	Objects   int                   `json:"objects"` // that were checked
 	Bytes     int64                 `json:"bytes"`
 	Problems  []dialect.TierProblem `json:"problems"`
-	Orphans   dialect.TierOrphans   `json:"orphans"` // that are left
+	Orphans   dialect.TierOrphans   `json:"orphans"`          // that are left
+	Unknown   dialect.TierOrphans   `json:"unknown,omitzero"` // objects that are left with records that the log lacks
 	Deleted   dialect.TierOrphans   `json:"deleted"`
 	Repaired  string                `json:"repaired,omitempty"`
 	Error     string                `json:"error,omitempty"` // why the check, the repair or the deletion failed
@@ -87,28 +90,54 @@ type tierChecker struct {
 
 func (c *tierChecker) run(ctx context.Context) TierCheck {
 	r := c.check(ctx)
-	if c.asked.Repair && slices.ContainsFunc(r.Problems, repairable) {
-		result, err := c.atLeader(ctx, changeTier, dialect.TierRequest{Action: dialect.TierRepair})
-		if err != nil {
-			r.fail("repair", err)
-			return r
-		}
+	if c.asked.Repair {
+		r = c.repair(ctx, r)
+	}
+	if c.asked.DeleteUnknown && r.Err == nil && r.Unknown.Objects > 0 {
+		result, err := c.atLeader(ctx, changeTier, dialect.TierRequest{Action: dialect.TierDeleteUnknown})
+		repaired := r.Repaired
 		r = c.check(ctx)
-		r.Repaired = result.Repaired
+		r.Repaired, r.Deleted = repaired, result.Deleted
+		r.fail("delete unknown objects", err)
 	}
 	if c.asked.DeleteOrphans && r.Verdict == TierIntact && r.Orphans.Objects > 0 {
 		result, err := c.atLeader(ctx, changeTier, dialect.TierRequest{Action: dialect.TierDeleteOrphans})
-		r.Deleted = result.Deleted
-		r.Orphans.Objects = max(0, r.Orphans.Objects-r.Deleted.Objects)
-		r.Orphans.Bytes = max(0, r.Orphans.Bytes-r.Deleted.Bytes)
+		r.Deleted.Objects += result.Deleted.Objects
+		r.Deleted.Bytes += result.Deleted.Bytes
+		r.Orphans.Objects = max(0, r.Orphans.Objects-result.Deleted.Objects)
+		r.Orphans.Bytes = max(0, r.Orphans.Bytes-result.Deleted.Bytes)
 		r.fail("delete orphans", err)
 	}
 	return r
 }
 
-func repairable(p dialect.TierProblem) bool {
-	return p.Kind == dialect.TierManifestLost || p.Kind == dialect.TierGap || p.Kind == dialect.TierSnapshotLost
+// maxRepairSteps covers the identity object, uploads, the producer snapshot and the manifest, which take a request each.
+const maxRepairSteps = 4
+
+// repair returns the result of the check after the last step.
+func (c *tierChecker) repair(ctx context.Context, r TierCheck) TierCheck {
+	var done []string
+	for range maxRepairSteps {
+		mayLackIdentity := errors.Is(r.Err, kerr.KafkaStorageError)
+		if !mayLackIdentity && !slices.ContainsFunc(r.Problems, repairable) {
+			break
+		}
+		result, err := c.atLeader(ctx, changeTier, dialect.TierRequest{Action: dialect.TierRepair})
+		if err != nil {
+			r.fail("repair", err)
+			break
+		}
+		r = c.check(ctx)
+		if result.Repaired == "" {
+			break
+		}
+		done = append(done, result.Repaired)
+	}
+	r.Repaired = strings.Join(done, ", and ")
+	return r
 }
+
+func repairable(p dialect.TierProblem) bool { return p.Kind != dialect.TierStoreAhead }
 
 // fail notes an error, which may be nil.
 func (r *TierCheck) fail(step string, err error) {
@@ -133,7 +162,7 @@ func (c *tierChecker) check(ctx context.Context) TierCheck {
 			break
 		}
 		if q.From == 0 {
-			r.Orphans = step.Orphans
+			r.Orphans, r.Unknown = step.Orphans, step.Unknown
 		}
 		r.Objects += step.Objects
 		r.Bytes += step.Bytes

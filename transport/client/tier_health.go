@@ -46,7 +46,8 @@ func (h *Health) addTier(facts []NodeFacts) {
 		h.Warnings = append(h.Warnings, Reason{Kind: TierUploadsStalled, Count: stalled.Count, Details: stalled.Details})
 	}
 	if paused {
-		h.warn(TierDeletionPaused, "the metadata was restored, so tiered topics delete nothing, not even locally, until cordwood tier resume")
+		h.warn(TierDeletionPaused, "the metadata was restored or copied, so tiered topics delete nothing, not even locally, "+
+			"and the disks fill until cordwood tier resume")
 	}
 }
 

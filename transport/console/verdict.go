@@ -124,11 +124,14 @@ func (p *snapshot) withoutStatus() (ids []int32) {
 
 // faultTolerance describes which failures a healthy cluster tolerates.
 func (p *snapshot) faultTolerance() string {
-	unreplicated := 0
+	unreplicated, uploaded := 0, 0
 	for i := range p.view.Topics {
 		for j := range p.view.Topics[i].Partitions {
 			if len(p.view.Topics[i].Partitions[j].Present()) == 1 {
 				unreplicated++
+			}
+			if remote := p.view.Topics[i].Partitions[j].Info.Remote; remote != nil && remote.Start < remote.End {
+				uploaded++
 			}
 		}
 	}
@@ -139,6 +142,10 @@ func (p *snapshot) faultTolerance() string {
 	if unreplicated > 0 {
 		text = fmt.Sprintf("Every committed record is on at least two nodes, except in %s that %s one replica.",
 			plural(unreplicated, "partition"), hasOrHave(unreplicated))
+	}
+	if uploaded > 0 {
+		text = fmt.Sprintf("The object store may have the only copy of the older records of %s. %s",
+			plural(uploaded, "tiered partition"), strings.Replace(text, "Every", "Every other", 1))
 	}
 	stuck := map[string]bool{}
 	for _, l := range p.stopImpact() {

@@ -9,6 +9,7 @@ const (
 	TierVerify        TierAction = "check"
 	TierRepair        TierAction = "repair"
 	TierDeleteOrphans TierAction = "delete-orphans"
+	TierDeleteUnknown TierAction = "delete-unknown"
 	TierResume        TierAction = "resume"
 )
 
@@ -26,6 +27,7 @@ type TierResponse struct {
 	Node       *TierNode       `json:"node,omitempty"`
 	Partitions []TierPartition `json:"partitions,omitempty"` // that the node leads
 	Waiting    []TierWait      `json:"waiting,omitempty"`
+	Hidden     bool            `json:"hidden,omitempty"` // the principal may not describe some tiered topic
 	Check      *TierCheck      `json:"check,omitempty"`
 	Repaired   string          `json:"repaired,omitempty"` // what a repair did; empty: there was nothing to do
 	Deleted    TierOrphans     `json:"deleted,omitzero"`
@@ -49,6 +51,7 @@ type TierPartition struct {
 
 	LocalBytes     int64 `json:"localBytes"` // -1: unknown
 	RemoteBytes    int64 `json:"remoteBytes"`
+	TotalBytes     int64 `json:"totalBytes,omitempty"` // of both tiers, as retention.bytes counts them
 	Objects        int   `json:"objects"`
 	PendingBytes   int64 `json:"pendingBytes"`   // of closed segments that are not uploaded; -1: unknown
 	PendingSeconds int64 `json:"pendingSeconds"` // for which something has been due without an upload
@@ -85,7 +88,8 @@ type TierCheck struct {
 	Bytes    int64         `json:"bytes"`   // of those
 	Problems []TierProblem `json:"problems,omitempty"`
 	Orphans  TierOrphans   `json:"orphans,omitzero"`
-	Next     int64         `json:"next,omitempty"` // TierRequest.From of the next step; 0 after the last
+	Unknown  TierOrphans   `json:"unknown,omitzero"` // objects with records that the log lacks
+	Next     int64         `json:"next,omitempty"`   // TierRequest.From of the next step; 0 after the last
 }
 
 // TierOrphans counts objects that nothing refers to, and that no commit can refer to any more.

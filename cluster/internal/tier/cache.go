@@ -3,6 +3,7 @@ package tier
 import (
 	"container/list"
 	"context"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -14,9 +15,10 @@ import (
 
 const (
 	// holdTime is how long a chunk is safe from eviction while its consumer has yet to fetch it, or a response has yet to send it.
-	holdTime   = 2 * time.Second
-	failureTTL = time.Second // for which a failed download is reported instead of repeated
-	idleTTL    = 5 * time.Minute
+	holdTime    = 2 * time.Second
+	maxHoldTime = 16 * time.Second // see chunkCache.unreadHold
+	failureTTL  = time.Second      // for which a failed download is reported instead of repeated
+	idleTTL     = 5 * time.Minute
 
 	minChunkCharge = 16 << 10 // bounds the number of chunks
 	maxQueued      = 1 << 14  // downloads; a fetch that finds the queue full asks again
@@ -36,6 +38,9 @@ type logKey struct {
 // fetched and sent, or whose holdTime has passed. So a consumer gets at least one response from each download, unless it stays away for
 // longer than that, and a stalled one delays the others by no more than that. A plain LRU cache fails here: with more consumers than
 // chunks it evicts each chunk before its consumer returns.
+//
+// A chunk counts as fetched only once a consumer has reached its end. So if the cache cannot hold a chunk of every partition, the
+// partitions take turns chunk by chunk, instead of downloading a whole chunk for each small fetch.
 type chunkCache struct {
 	ctx    context.Context
 	limit  int64
@@ -53,6 +58,17 @@ type chunkCache struct {
 	used    int64
 	ahead   int  // entries that only read-ahead wants
 	starved bool // a consumer's download waits for memory
+
+	// unreadHold replaces holdTime for chunks that are not read to their end. It grows when consumers return for evicted ones.
+	unreadHold   time.Duration
+	holdRaisedAt time.Time
+	interrupted  map[logKey]interruption // the latest such eviction of each partition
+}
+
+// interruption is where and when a consumer last read a chunk that was then evicted.
+type interruption struct {
+	offset int64
+	usedAt time.Time
 }
 
 // cacheEntry is a chunk that is queued, downloading, loaded or failed. chunkCache.mu guards it.
@@ -63,24 +79,27 @@ type cacheEntry struct {
 	object    string  // key
 	following []int64 // where the next chunks start
 
-	wakers  []loop.Waker
-	askedAt time.Time
-	ahead   bool // see chunkCache.ahead
-	awaited bool // a consumer has asked before it was loaded
-	depth   int  // chunks to read ahead; 0 once that is done
+	wakers   []loop.Waker
+	askedAt  time.Time
+	askedFor int64
+	ahead    bool // see chunkCache.ahead
+	awaited  bool // a consumer has asked before it was loaded
+	depth    int  // chunks to read ahead; 0 once that is done
 
 	chunk   *logstore.Chunk // nil before the download and after eviction
 	err     error
 	charge  int64
 	element *list.Element
 	unread  bool
-	pins    int // unsent spans
+	readTo  int64 // where the latest fetch has ended
+	pins    int   // unsent spans
 	usedAt  time.Time
 }
 
 func newChunkCache(ctx context.Context, limit int64, locate locateChunk) *chunkCache {
 	return &chunkCache{
 		ctx: ctx, limit: limit, locate: locate, reserving: make(chan struct{}, 1), freed: loop.NewWaker(), logs: map[logKey][]*cacheEntry{},
+		unreadHold: holdTime, interrupted: map[logKey]interruption{},
 	}
 }
 
@@ -110,6 +129,7 @@ func (c *chunkCache) get(log logKey, offset int64, w loop.Waker) (*cacheEntry, *
 	case e == nil && len(c.queue) >= maxQueued:
 		return nil, nil, nil
 	case e == nil:
+		c.adaptHold(log, offset)
 		e = c.enqueue(log, offset)
 	case e.err != nil:
 		return nil, nil, e.err
@@ -118,7 +138,7 @@ func (c *chunkCache) get(log logKey, offset int64, w loop.Waker) (*cacheEntry, *
 		return e, e.chunk, nil
 	}
 	c.want(e)
-	e.awaited, e.askedAt = true, time.Now()
+	e.awaited, e.askedAt, e.askedFor = true, time.Now(), offset
 	e.addWaker(w)
 	return nil, nil, nil
 }
@@ -203,6 +223,34 @@ func (c *chunkCache) markRead(e *cacheEntry) {
 	c.want(e)
 }
 
+// markReadTo records a fetch that has ended at an offset, and could not pass bound.
+func (c *chunkCache) markReadTo(e *cacheEntry, offset, bound int64) {
+	c.mu.Lock()
+	defer c.mu.Unlock()
+	e.unread, e.readTo = offset < min(e.end, bound), offset
+	c.want(e)
+}
+
+// adaptHold takes a miss, and raises unreadHold if that would have avoided it. The caller holds mu.
+func (c *chunkCache) adaptHold(log logKey, offset int64) {
+	last, found := c.interrupted[log]
+	if away := time.Since(last.usedAt); found && last.offset == offset && away < maxHoldTime {
+		c.unreadHold = min(max(c.unreadHold, 2*away), maxHoldTime)
+		c.holdRaisedAt = time.Now()
+	}
+}
+
+// evict removes a loaded entry. The caller holds mu.
+func (c *chunkCache) evict(e *cacheEntry) {
+	switch {
+	case e.unread && e.readTo > 0:
+		c.interrupted[e.log] = interruption{e.readTo, e.usedAt}
+	case e.unread && e.awaited:
+		c.interrupted[e.log] = interruption{e.askedFor, e.usedAt}
+	}
+	c.remove(e)
+}
+
 // readAhead downloads the chunks after one that a consumer has read. The window doubles whenever the consumer had to wait, so a slow one
 // takes little memory and a fast one hides the store's latency. Read-ahead takes at most half of the cache, and yields to consumers that
 // wait for memory.
@@ -238,8 +286,12 @@ func (c *chunkCache) makeRoom(n int64) bool {
 			e := element.Value.(*cacheEntry)
 			element = element.Next()
 			held := e.unread || e.pins > 0
-			if !held || evictHeld && time.Since(e.usedAt) > holdTime {
-				c.remove(e)
+			hold := holdTime
+			if e.unread {
+				hold = c.unreadHold
+			}
+			if !held || evictHeld && time.Since(e.usedAt) > hold {
+				c.evict(e)
 			}
 		}
 	}
@@ -271,6 +323,10 @@ func (c *chunkCache) releaseCharge(e *cacheEntry) {
 func (c *chunkCache) sweep() {
 	c.mu.Lock()
 	defer c.mu.Unlock()
+	maps.DeleteFunc(c.interrupted, func(_ logKey, last interruption) bool { return time.Since(last.usedAt) > maxHoldTime })
+	if time.Since(c.holdRaisedAt) > idleTTL && !c.starved {
+		c.unreadHold = holdTime
+	}
 	var stale []*cacheEntry
 	for _, entries := range c.logs {
 		for _, e := range entries {

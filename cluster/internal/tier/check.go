@@ -39,6 +39,19 @@ type inspection struct {
 	dir      remoteLog
 	manifest *manifest // nil if it is lost
 	lost     error     // why
+
+	snapshotLost bool
+	verdicts     []func(*partitionState) // changes of the findings, which count once the store is identified again
+}
+
+// shareFindings exchanges the findings with the partition's summary now. The scheduler repeats and reports a failure.
+func (s *inspection) shareFindings(ctx context.Context) {
+	if s.waiting() {
+		return
+	}
+	if err := s.t.summarize(ctx, s.Leader); err != nil {
+		s.t.rescan.Wake()
+	}
 }
 
 // inspect calls f with a partition's current state. The store is identified first, or a failed mount would look like lost objects.
@@ -66,6 +79,7 @@ func (in *Inspector) inspect(ctx context.Context, id record.PartitionID, f func(
 			continue
 		}
 		s.lost = err
+		s.shareFindings(ctx)
 		return f(s)
 	}
 	return errors.New("the manifest is replaced faster than it can be read")
@@ -120,6 +134,9 @@ func (in *Inspector) Check(ctx context.Context, id record.PartitionID, q dialect
 	err := in.inspect(ctx, id, func(s *inspection) error {
 		if s.lost != nil {
 			result.Problems = append(result.Problems, dialect.TierProblem{Kind: dialect.TierManifestLost, Detail: s.lost.Error()})
+			s.found(finding{Manifest: s.Remote.Key, Detail: s.lost.Error()})
+		} else {
+			s.verdicts = append(s.verdicts, (*partitionState).clearManifestFindings)
 		}
 		if q.From == 0 {
 			if err := s.checkSnapshot(ctx, result); err != nil {
@@ -136,12 +153,31 @@ func (in *Inspector) Check(ctx context.Context, id record.PartitionID, q dialect
 				return err
 			}
 		}
-		return s.t.checkIdentity(ctx)
+		if err := s.t.checkIdentity(ctx); err != nil {
+			return err
+		}
+		for _, verdict := range s.verdicts {
+			s.t.update(id, verdict)
+		}
+		s.shareFindings(ctx)
+		return nil
 	})
 	if err != nil {
 		return nil, err
 	}
 	return result, nil
+}
+
+func (s *inspection) found(f finding) {
+	s.verdicts = append(s.verdicts, func(state *partitionState) { state.addFinding(f) })
+}
+
+// suspects reports whether an object has a finding. Only reading all of it clears that.
+func (s *inspection) suspects(o object) (suspect bool) {
+	s.t.update(s.ID, func(state *partitionState) {
+		suspect = slices.ContainsFunc(state.findings, func(f finding) bool { return f.overlaps(o.base, o.end) })
+	})
+	return suspect || s.snapshotLost && o.end == s.Remote.End
 }
 
 func (s *inspection) checkSnapshot(ctx context.Context, result *dialect.TierCheck) error {
@@ -151,6 +187,8 @@ func (s *inspection) checkSnapshot(ctx context.Context, result *dialect.TierChec
 	}
 	detail := fmt.Sprintf("no replica can restart at offset %d: %v", s.Remote.End, err)
 	result.Problems = append(result.Problems, dialect.TierProblem{Kind: dialect.TierSnapshotLost, Detail: detail})
+	s.snapshotLost = true
+	s.found(finding{Base: s.Remote.End - 1, End: s.Remote.End, Detail: detail})
 	return nil
 }
 
@@ -167,13 +205,23 @@ func (s *inspection) checkDirectory(ctx context.Context, result *dialect.TierChe
 	if err != nil {
 		return err
 	}
-	if logEnd := s.Log.EndOffset(); storeEnd > logEnd { // read after the listing, so it is beyond every upload of this leader
+	logEnd := s.Log.EndOffset() // read after the listing, so it is beyond every upload of this leader
+	if storeEnd > logEnd {
 		result.Problems = append(result.Problems, dialect.TierProblem{Kind: dialect.TierStoreAhead, Detail: fmt.Sprintf(
 			"%s has records up to offset %d, but the log ends at %d: it was rolled back, or another cluster uses this store",
 			s.dir.dir, storeEnd-1, logEnd)})
 	}
-	if s.lost == nil {
-		result.Orphans = countOrphans(s.orphans(entries))
+	if s.lost != nil || s.t.hasGap(s.Leader) {
+		return nil
+	}
+	found, err := s.findUnlisted(ctx, entries)
+	if err != nil {
+		return err
+	}
+	result.Orphans, result.Unknown = countOrphans(found.orphans), countOrphans(found.unknown)
+	if len(found.unknown) > 0 && storeEnd <= logEnd && s.t.image().TierDeletionPaused() {
+		result.Problems = append(result.Problems, dialect.TierProblem{Kind: dialect.TierStoreAhead, Detail: fmt.Sprintf(
+			"%s has other records than the log: it was rolled back, or another cluster uses this store", found.unknown[0].Key)})
 	}
 	return nil
 }
@@ -217,6 +265,9 @@ func (s *inspection) checkObjects(ctx context.Context, q dialect.TierRequest, re
 			continue
 		case err != nil:
 			result.Problems = append(result.Problems, objectProblem(o, err))
+			s.found(finding{Base: o.base, End: o.end, Detail: objectProblem(o, err).Detail})
+		default:
+			s.verdicts = append(s.verdicts, func(state *partitionState) { state.clearFindings(o.base, o.end) })
 		}
 		result.Objects++
 		result.Bytes += o.dataBytes
@@ -226,7 +277,7 @@ func (s *inspection) checkObjects(ctx context.Context, q dialect.TierRequest, re
 
 func (s *inspection) checkObject(ctx context.Context, o object, q dialect.TierRequest) error {
 	read := s.dir.readFooter
-	if q.Deep {
+	if q.Deep || s.suspects(o) {
 		read = s.dir.verify
 	}
 	f, err := read(ctx, o.name, o.size)

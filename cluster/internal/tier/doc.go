@@ -5,7 +5,13 @@
 //
 // Once a second, schedule.go finds the partitions that this node leads and that have work. It decides from memory, so an idle partition
 // makes no store request. A job applies retention and deletes expired objects (retention.go), then uploads one object (upload.go,
-// slots.go). The controller's node deletes the objects of deleted topics (tombstones.go).
+// slots.go). The controller's node deletes the objects of deleted topics (tombstones.go). Every replica looks for an object in its own
+// store before it deletes the segments (proof.go).
+//
+// # Without the cluster
+//
+// Leaders keep a summary of each partition's metadata in the store (summary.go, summarize.go), with the damage that they know of
+// (findings.go). `cordwood tier restore` reads topics from that alone (stored_topics.go, stored_partition.go).
 //
 // # Reads
 //
@@ -16,6 +22,6 @@
 //
 //   - Commit an object that was not read back whole, from a store whose identity (identity.go) was checked afterwards.
 //   - Delete an object before the metadata shows that nothing refers to it, or while deletion is paused.
-//   - Reuse a key, or change an object.
+//   - Reuse a key, or change an object, except to write a damaged one again (reupload.go).
 //   - Return a read error that is not partition.ErrRemoteRead: others reset consumers or fail replicas.
 package tier

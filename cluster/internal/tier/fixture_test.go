@@ -8,6 +8,7 @@ import (
 	"io/fs"
 	"log/slog"
 	"maps"
+	"path"
 	"slices"
 	"strings"
 	"sync"
@@ -35,6 +36,10 @@ type fakeStore struct {
 	objects map[string][]byte
 	hook    func(ctx context.Context, op, key string) error
 	calls   []string
+
+	maxBytes      int // of an object, if there is a rejection
+	rejection     error
+	read, written map[string]int // bytes by extension
 }
 
 func (s *fakeStore) setHook(hook func(ctx context.Context, op, key string) error) {
@@ -65,7 +70,12 @@ func (s *fakeStore) call(ctx context.Context, op, key string, f func() error) er
 
 func (s *fakeStore) Put(ctx context.Context, key string, parts ...[]byte) error {
 	return s.call(ctx, "put", key, func() error {
-		s.objects[key] = slices.Concat(parts...)
+		b := slices.Concat(parts...)
+		if s.rejection != nil && len(b) > s.maxBytes {
+			return s.rejection
+		}
+		s.objects[key] = b
+		s.written[path.Ext(key)] += len(b)
 		return nil
 	})
 }
@@ -90,6 +100,7 @@ func (s *fakeStore) GetRange(ctx context.Context, key string, position, size int
 		}
 		end := int64(len(object))
 		b = slices.Clone(object[min(position, end):min(position+size, end)])
+		s.read[path.Ext(key)] += len(b)
 		return nil
 	})
 	return b, err
@@ -110,6 +121,8 @@ func (s *fakeStore) ListSome(ctx context.Context, dir string, limit int) (entrie
 	})
 	return entries, err
 }
+
+func (s *fakeStore) Dirs(context.Context) ([]string, error) { return []string{"c"}, nil }
 
 func (s *fakeStore) Delete(ctx context.Context, key string) error {
 	return s.call(ctx, "delete", key, func() error {
@@ -156,6 +169,7 @@ func withFixture(t *testing.T, test func(t *testing.T, f *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
 		f := &fixture{t: t, store: &fakeStore{objects: map[string][]byte{}}, state: metadata.NewState(),
 			logs: map[record.PartitionID]*logstore.Log{}}
+		f.store.read, f.store.written = map[string]int{}, map[string]int{}
 		var err error
 		f.dir, err = logstore.OpenDir(vfs.NewMem(time.Now), "/data", logstore.DirOptions{NodeID: 1, BootID: "boot"})
 		require.NoError(t, err)
@@ -176,7 +190,9 @@ func (f *fixture) start(cacheBytes int64) {
 		f.stop()
 	}
 	tier := New(Options{NodeID: 1, Store: f.store, Replicas: f, Controller: f, Now: func() (time.Time, bool) { return time.Now(), true },
-		CacheBytes: cacheBytes, RetentionInterval: time.Minute, Logger: slog.New(slog.DiscardHandler)})
+		TopicConfigs: func(_ *metadata.Image, t *metadata.Topic) (map[string]string, []string) { return t.Configs, nil },
+		CacheBytes:   cacheBytes, RetentionInterval: time.Minute, Logger: slog.New(slog.DiscardHandler)})
+	f.dir.RequireUploadProof(tier.RequestProof)
 	ctx, cancel := context.WithCancel(context.Background())
 	var running sync.WaitGroup
 	running.Go(func() { tier.Run(ctx) })
@@ -233,6 +249,8 @@ func (f *fixture) TieredLeader(id record.PartitionID) (Leader, error) {
 	}
 	return Leader{ID: id, Topic: "t", LeaderEpoch: image.Partition(id).LeaderEpoch, Remote: image.RemoteLog(id), Log: f.logs[id]}, nil
 }
+
+func (f *fixture) Yield(context.Context, record.PartitionID, int32) error { return errInjected }
 
 func (f *fixture) WaitingLeader(record.PartitionID) (Leader, bool) { return Leader{}, false }
 

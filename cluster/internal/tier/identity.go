@@ -87,14 +87,48 @@ func (t *Tier) probe(ctx context.Context) (string, error) {
 	if !errors.Is(err, fs.ErrNotExist) || t.image().TierStoreID() != "" {
 		return id, err
 	}
-	b, err := json.Marshal(identityFile{Version: identityVersion, StoreID: rand.Text()})
-	if err != nil {
-		return "", err
-	}
-	if err := t.opt.Store.Put(ctx, t.identityKey(), b); err != nil {
+	if err := t.writeIdentity(ctx, rand.Text()); err != nil {
 		return "", fmt.Errorf("cannot initialize the store at tier.url: %w", err)
 	}
 	return t.readIdentity(ctx)
+}
+
+func (t *Tier) writeIdentity(ctx context.Context, id string) error {
+	b, err := json.Marshal(identityFile{Version: identityVersion, StoreID: id})
+	if err != nil {
+		return err
+	}
+	return t.opt.Store.Put(ctx, t.identityKey(), b)
+}
+
+// restoreIdentity writes a missing identity object again, if the store has every committed manifest. Their keys are unique and change with
+// each upload, so neither an empty mount point nor an outdated copy passes. Before the first upload, a summary is the evidence.
+func (t *Tier) restoreIdentity(ctx context.Context) (restored bool, err error) {
+	if _, err := t.readIdentity(ctx); !errors.Is(err, fs.ErrNotExist) {
+		return false, err
+	}
+	image, found := t.image(), false
+	for id, rec := range image.RemoteLogs() {
+		r := t.remoteLog(rec.ID, id.Partition)
+		var summaries []string
+		if rec.Key != "" {
+			_, err = r.readManifestFile(ctx, path.Base(rec.Key))
+		} else if !found {
+			summaries, err = r.listSummaries(ctx)
+		}
+		if isDamage(err) {
+			return false, fmt.Errorf("%w: the store lacks its identity object and more, so it may be another one: %s", ErrRefused, err.Error())
+		}
+		if err != nil {
+			return false, err
+		}
+		found = found || rec.Key != "" || len(summaries) > 0
+	}
+	if !found {
+		return false, fmt.Errorf("%w: the store has nothing of this cluster, so it may be another one", ErrRefused)
+	}
+	defer t.reprobe.Wake()
+	return true, t.writeIdentity(ctx, image.TierStoreID())
 }
 
 // watchIdentity probes the store until ctx ends.
@@ -152,6 +186,7 @@ func (t *Tier) setIdentity(id string, err error) {
 	switch {
 	case err == nil && old.err != nil:
 		t.opt.Logger.Info("the object store is available", "storeId", id)
+		t.failures.forget()
 	case err != nil:
 		next.since = old.since
 		if old.err == nil {

@@ -187,12 +187,9 @@ func (t *Tier) manifest(ctx context.Context, r remoteLog, rec *metadata.RemoteLo
 // footer returns the footer of an object that a manifest lists.
 func (t *Tier) footer(ctx context.Context, r remoteLog, o object) (*logstore.ObjectFooter, error) {
 	value, err := t.footers.get(ctx, r.key(o.name), func(ctx context.Context) (any, int64, error) {
-		f, err := r.readFooter(ctx, o.name, o.size)
+		f, err := r.readListed(ctx, o)
 		if err != nil {
 			return nil, 0, err
-		}
-		if f.Base != o.base || f.End != o.end {
-			return nil, 0, r.named(o.name, fmt.Errorf("%w: it does not hold the offsets that the manifest lists", logstore.ErrCorruptObject))
 		}
 		return f, int64(512 + 48*cap(f.Chunks) + 16*cap(f.Epochs)), nil
 	})

@@ -35,8 +35,8 @@ func (b manifestBudget) acquire(ctx context.Context, rec *metadata.RemoteLog) (r
 
 // objectsFrom returns the object that holds offset, and some of its successors.
 //
-// It caches that window apart from the manifest, which those of other partitions may soon evict. A window is never outdated, because
-// the object at an offset does not change.
+// It caches that window apart from the manifest, which those of other partitions may soon evict. Only a repair changes the object at
+// an offset, so a window is dropped when that cannot be read.
 func (t *Tier) objectsFrom(ctx context.Context, log logKey, offset int64) ([]object, error) {
 	key := windowKey(log, t.image().RemoteLog(log.id), offset)
 	if window, ok := t.footers.peek(key).(*manifest); ok && window.holds(offset) {
@@ -57,6 +57,10 @@ func (t *Tier) objectsFrom(ctx context.Context, log logKey, offset int64) ([]obj
 	t.footers.drop(key)
 	t.footers.put(key, window, window.memory())
 	return window.objects, nil
+}
+
+func (t *Tier) dropWindow(log logKey, offset int64) {
+	t.footers.drop(windowKey(log, t.image().RemoteLog(log.id), offset))
 }
 
 // windowKey is the same for a range of offsets that holds up to half a window of average objects. rec may be nil.

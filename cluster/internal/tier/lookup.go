@@ -16,8 +16,8 @@ import (
 // lookupTimeout is how long a lookup waits for the store. Its downloads go on, so the client's next attempt gets further.
 const lookupTimeout = 2 * time.Second
 
-// lookup runs a search with a time limit. A request looks up its partitions one after another, so after a timeout the following ones use
-// only the cache: a store that hangs delays the request once, not once per partition.
+// lookup runs a search with a time limit. A request looks up some of its partitions at a time, so after a timeout the following ones
+// use only the cache: a store that hangs delays the request once, not once per partition.
 func (t *Tier) lookup(ctx context.Context, search func(context.Context) error) error {
 	timeout := lookupTimeout
 	if until := t.impatientUntil.Load(); until != nil && time.Now().Before(*until) {
@@ -98,7 +98,7 @@ func (s *timeSearch) failed(ctx context.Context, offset int64, err error) error 
 	if ctx.Err() != nil {
 		return err
 	}
-	return s.t.readFailed(s.log, offset, err)
+	return s.t.readFailed(ctx, s.log, offset, err)
 }
 
 func (s *timeSearch) load(ctx context.Context, info logstore.ChunkInfo) (*logstore.Chunk, error) {

@@ -20,6 +20,7 @@ import (
 const (
 	manifestMagic    = "CWTM"
 	manifestVersion  = 1
+	pagedVersion     = 2
 	manifestCRCSize  = 4
 	maxManifestBytes = 64 << 20 // about 600,000 objects
 
@@ -33,6 +34,9 @@ var errCorruptManifest = errors.New("the manifest is corrupt")
 type manifest struct {
 	objects []object
 	epochs  []logstore.EpochStart
+
+	pages []string // names of the files that list the older objects, oldest first; see pages.go
+	first int64    // in a file with pages: the base of the first object that still counts
 }
 
 // object is a manifest's entry for the offsets [base, end).
@@ -52,21 +56,36 @@ func (m *manifest) with(name string, size int64, f *logstore.ObjectFooter) *mani
 	if o.maxTimestamp == record.NoTimestamp {
 		o.retentionTime = f.CreatedAt
 	}
-	next := &manifest{objects: slices.Concat(m.objects, []object{o}), epochs: slices.Clone(m.epochs)}
-	for _, e := range f.Epochs {
-		if n := len(next.epochs); n == 0 || e.Epoch > next.epochs[n-1].Epoch {
-			next.epochs = append(next.epochs, e)
-		}
-	}
+	next := &manifest{objects: slices.Concat(m.objects, []object{o}), epochs: slices.Clone(m.epochs), pages: m.pages}
+	next.addEpochs(f.Epochs)
 	return next
 }
+
+// addEpochs adds the epochs of further objects to a manifest that is being built.
+func (m *manifest) addEpochs(epochs []logstore.EpochStart) {
+	for _, e := range epochs {
+		if n := len(m.epochs); n == 0 || e.Epoch > m.epochs[n-1].Epoch {
+			m.epochs = append(m.epochs, e)
+		}
+	}
+}
+
+// slice returns the objects [i, j), of which there is at least one, with their epochs. It shares the memory of m.
+func (m *manifest) slice(i, j int) *manifest {
+	first, last := max(0, m.epochIndex(m.objects[i].base)), m.epochIndex(m.objects[j-1].end-1)
+	return &manifest{objects: m.objects[i:j], epochs: m.epochs[first : max(first, last)+1]}
+}
+
+// end returns the end offset of a manifest that has objects.
+func (m *manifest) end() int64 { return m.objects[len(m.objects)-1].end }
 
 // withoutOldest returns m without its first n objects, and without the epochs that only they have.
 func (m *manifest) withoutOldest(n int) *manifest {
 	if n == len(m.objects) {
-		return &manifest{}
+		return &manifest{pages: m.pages}
 	}
-	return &manifest{objects: slices.Clone(m.objects[n:]), epochs: slices.Clone(m.epochs[max(0, m.epochIndex(m.objects[n].base)):])}
+	rest := m.slice(n, len(m.objects))
+	return &manifest{objects: slices.Clone(rest.objects), epochs: slices.Clone(rest.epochs), pages: m.pages}
 }
 
 // find returns the index of the first object that ends after offset, or len(objects).
@@ -102,10 +121,17 @@ func (m *manifest) summary(r remoteLog, name string) metadata.Manifest {
 // memory estimates the heap that m takes.
 func (m *manifest) memory() int64 { return int64(256 + 128*len(m.objects) + 16*len(m.epochs)) }
 
+func (m *manifest) version() int16 {
+	if len(m.pages) > 0 {
+		return pagedVersion
+	}
+	return manifestVersion
+}
+
 // encode includes the manifest's own key, so that a reader notices one that is misplaced.
 func (m *manifest) encode(key string) []byte {
 	b := append(make([]byte, 0, 256+encodedObjectBytes*len(m.objects)), manifestMagic...)
-	b = kbin.AppendInt16(b, manifestVersion)
+	b = kbin.AppendInt16(b, m.version())
 	b = kbin.AppendString(b, key)
 	b = kbin.AppendUint32(b, uint32(len(m.objects)))
 	for _, o := range m.objects {
@@ -119,6 +145,13 @@ func (m *manifest) encode(key string) []byte {
 		b = kbin.AppendInt32(b, e.Epoch)
 		b = kbin.AppendInt64(b, e.Start)
 	}
+	if m.version() == pagedVersion {
+		b = kbin.AppendInt64(b, m.first)
+		b = kbin.AppendUint32(b, uint32(len(m.pages)))
+		for _, name := range m.pages {
+			b = kbin.AppendString(b, name)
+		}
+	}
 	return kbin.AppendUint32(b, crc32.Checksum(b, record.Castagnoli))
 }
 
@@ -131,7 +164,8 @@ func decodeManifest(b []byte, key string) (*manifest, error) {
 		return nil, fmt.Errorf("%w: it fails its checksum", errCorruptManifest)
 	}
 	r := kbin.Reader{Src: b[len(manifestMagic):end]}
-	if version := r.Int16(); version != manifestVersion {
+	version := r.Int16()
+	if version != manifestVersion && version != pagedVersion {
 		return nil, fmt.Errorf("%w, or from a later release: its format version is %d", errCorruptManifest, version)
 	}
 	if written := r.String(); written != key {
@@ -147,7 +181,13 @@ func decodeManifest(b []byte, key string) (*manifest, error) {
 	for n := r.Uint32(); n > 0 && r.Ok(); n-- {
 		m.epochs = append(m.epochs, logstore.EpochStart{Epoch: r.Int32(), Start: r.Int64()})
 	}
-	if !r.Ok() || len(r.Src) > 0 || !m.valid() {
+	if version == pagedVersion {
+		m.first = r.Int64()
+		for n := r.Uint32(); n > 0 && r.Ok(); n-- {
+			m.pages = append(m.pages, r.String())
+		}
+	}
+	if !r.Ok() || len(r.Src) > 0 || version != m.version() || !m.valid() {
 		return nil, fmt.Errorf("%w: it is malformed", errCorruptManifest)
 	}
 	return m, nil
@@ -157,8 +197,7 @@ func decodeManifest(b []byte, key string) (*manifest, error) {
 func (m *manifest) valid() bool {
 	var end int64
 	for _, o := range m.objects {
-		_, _, kind, ok := parseName(o.name)
-		if !ok || kind != objectKind || strings.Contains(o.name, "/") || o.base < end || o.end <= o.base || o.size <= 0 {
+		if !isName(o.name, objectKind) || o.base < end || o.end <= o.base || o.size <= 0 {
 			return false
 		}
 		end = o.end
@@ -168,5 +207,11 @@ func (m *manifest) valid() bool {
 			return false
 		}
 	}
-	return len(m.objects) > 0 && len(m.epochs) > 0
+	misnamed := slices.ContainsFunc(m.pages, func(name string) bool { return !isName(name, pageKind) })
+	return len(m.objects) > 0 && len(m.epochs) > 0 && !misnamed
+}
+
+func isName(name, wantKind string) bool {
+	_, _, kind, ok := parseName(name)
+	return ok && kind == wantKind && !strings.Contains(name, "/")
 }

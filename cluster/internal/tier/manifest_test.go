@@ -53,6 +53,10 @@ func TestManifestKeepsTheEpochOfItsFirstObject(t *testing.T) {
 func FuzzManifest(f *testing.F) {
 	b := sampleManifest.encode(sampleKey)
 	f.Add(b[:len(b)-manifestCRCSize])
+	paged := *sampleManifest
+	paged.pages = []string{newName(0, 0, pageKind)}
+	b = paged.encode(sampleKey)
+	f.Add(b[:len(b)-manifestCRCSize])
 	f.Fuzz(func(t *testing.T, b []byte) {
 		b = binary.BigEndian.AppendUint32(slices.Clone(b), crc32.Checksum(b, record.Castagnoli))
 		if m, err := decodeManifest(b, sampleKey); err == nil {

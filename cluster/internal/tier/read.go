@@ -93,7 +93,7 @@ func (t *Tier) readCached(e *cacheEntry, chunk *logstore.Chunk, q logstore.Chunk
 		return record.NewSpan(chunkReader{t.chunks, e}, position, size, func() { t.chunks.unpin(e) })
 	})
 	if part.Bytes > 0 {
-		t.chunks.markRead(e)
+		t.chunks.markReadTo(e, part.End, q.Bound)
 		t.chunks.readAhead(e)
 	}
 	if !hasSpan {
@@ -146,26 +146,24 @@ func (t *Tier) currentManifest(ctx context.Context, log logKey) (*manifest, erro
 func (t *Tier) locate(ctx context.Context, log logKey, offset int64) (chunkLocation, error) {
 	objects, err := t.objectsFrom(ctx, log, offset)
 	if err != nil {
-		return chunkLocation{}, t.readFailed(log, offset, err)
+		return chunkLocation{}, t.readFailed(ctx, log, offset, err)
 	}
 	r, o := t.remoteLog(log.logID, log.id.Partition), objects[0]
 	f, err := t.footer(ctx, r, o)
 	if err != nil {
-		return chunkLocation{}, t.readFailed(log, offset, err)
+		return chunkLocation{}, t.readFailed(ctx, log, offset, err)
 	}
 	j := f.FindChunk(offset)
 	info := f.Chunks[j]
 	download := func(ctx context.Context) (*logstore.Chunk, error) {
 		chunk, err := r.readChunk(ctx, o.name, info)
 		if err != nil {
-			return nil, t.readFailed(log, offset, err)
+			t.footers.drop(r.key(o.name)) // a repair may have written the object again
+			return nil, t.readFailed(ctx, log, offset, err)
 		}
 		t.counts.downloadedBytes.Add(info.Size())
-		t.update(log.id, func(s *partitionState) {
-			if info.Base <= s.readOffset && s.readOffset < info.End {
-				s.readErr = nil
-			}
-		})
+		t.update(log.id, func(s *partitionState) { s.clearFindings(info.Base, info.End) })
+		t.failures.note(operation{"read", log.id}, nil)
 		return chunk, nil
 	}
 	return chunkLocation{info: info, object: r.key(o.name), following: following(f.Chunks[j+1:], objects[1:]), download: download}, nil
@@ -190,14 +188,22 @@ func following(chunks []logstore.ChunkInfo, objects []object) (offsets []int64) 
 }
 
 // readFailed reports a failed download, unless its records have been deleted meanwhile. It returns err.
-func (t *Tier) readFailed(log logKey, offset int64, err error) error {
+func (t *Tier) readFailed(ctx context.Context, log logKey, offset int64, err error) error {
 	image := t.image()
 	rec, topic := image.RemoteLog(log.id), image.TopicByID(log.id.Topic)
 	if rec == nil || topic == nil || rec.ID != log.logID || offset < rec.Start {
 		return err
 	}
 	t.counts.readErrors.Add(1)
-	t.update(log.id, func(s *partitionState) { s.readErr, s.readOffset = err, offset })
+	t.dropWindow(log, offset)
+	t.failures.note(operation{"read", log.id}, err)
+	damaged := isDamage(err) && t.checkIdentity(ctx) == nil
+	t.update(log.id, func(s *partitionState) {
+		s.readErr, s.readOffset = err, offset
+		if damaged {
+			s.addFinding(finding{Base: offset, End: offset + 1, Detail: err.Error()})
+		}
+	})
 	t.logRepeated("failed to read from the object store", err, "topic", topic.Name, "partition", log.id.Partition, "offset", offset)
 	t.reprobe.Wake()
 	return err

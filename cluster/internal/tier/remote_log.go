@@ -7,6 +7,7 @@ import (
 	"fmt"
 	"io/fs"
 	"path"
+	"slices"
 	"strconv"
 	"strings"
 
@@ -18,23 +19,31 @@ import (
 const (
 	objectKind   = "object"
 	manifestKind = "manifest"
+	pageKind     = "page"    // see pages.go
+	summaryKind  = "summary" // in a directory of its own; see summary.go
 )
 
-const (
-	footerGuess = 64 << 10 // holds the footer of a 1 GiB object, so that one request reads it
-	verifyBytes = 8 << 20  // read back with one request
-)
+const verifyBytes = 8 << 20 // read back with one request
+
+// footerGuess is enough for the usual footer of an object, so that one request reads it.
+func footerGuess(size int64) int64 { return 2<<10 + size>>14 }
 
 // newName returns a unique name. offset is the base of an object, or the end of a manifest.
 func newName(offset int64, leaderEpoch int32, kind string) string {
 	return fmt.Sprintf("%020d-%d-%s.%s", offset, leaderEpoch, strings.ToLower(rand.Text()[:16]), kind)
 }
 
+// pausedTag ends the random part of the name of an object that was uploaded while deletion was paused, and so possibly by a copy of the
+// cluster.
+const pausedTag = "_paused"
+
+func uploadedWhilePaused(name string) bool { return strings.Contains(name, pausedTag) }
+
 // parseName reverses newName.
 func parseName(name string) (offset int64, leaderEpoch int32, kind string, ok bool) {
 	stem, kind, _ := strings.Cut(name, ".")
 	fields := strings.Split(stem, "-")
-	if len(fields) != 3 || kind != objectKind && kind != manifestKind {
+	if len(fields) != 3 || !slices.Contains([]string{objectKind, manifestKind, pageKind, summaryKind}, kind) {
 		return 0, 0, "", false
 	}
 	offset, offsetErr := strconv.ParseInt(fields[0], 10, 64)
@@ -44,7 +53,8 @@ func parseName(name string) (offset int64, leaderEpoch int32, kind string, ok bo
 
 // isDamage reports whether an object or a manifest is missing or corrupt, as opposed to unreachable.
 func isDamage(err error) bool {
-	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, logstore.ErrCorruptObject) || errors.Is(err, errCorruptManifest)
+	return errors.Is(err, fs.ErrNotExist) || errors.Is(err, logstore.ErrCorruptObject) || errors.Is(err, errCorruptManifest) ||
+		errors.Is(err, errCorruptSummary) || errors.As(err, new(finding))
 }
 
 // remoteLog is a partition's directory in the store. Its methods use no cache, and their errors name the key.
@@ -70,7 +80,8 @@ func (r remoteLog) named(name string, err error) error {
 	return fmt.Errorf("%s: %w", r.key(name), err)
 }
 
-func (r remoteLog) readManifest(ctx context.Context, name string) (*manifest, error) {
+// readManifestFile reads a page, or a manifest without its pages.
+func (r remoteLog) readManifestFile(ctx context.Context, name string) (*manifest, error) {
 	b, err := r.store.Get(ctx, r.key(name), maxManifestBytes)
 	if err != nil {
 		return nil, err
@@ -79,18 +90,17 @@ func (r remoteLog) readManifest(ctx context.Context, name string) (*manifest, er
 	return m, r.named(name, err)
 }
 
-// writeManifest stores a manifest that has objects, and reads it back. It returns the name even with an error.
-func (r remoteLog) writeManifest(ctx context.Context, m *manifest, leaderEpoch int32) (name string, err error) {
-	name = newName(m.objects[len(m.objects)-1].end, leaderEpoch, manifestKind)
+// writeManifestFile stores what readManifestFile reads, and reads it back.
+func (r remoteLog) writeManifestFile(ctx context.Context, name string, m *manifest) error {
 	b := m.encode(r.key(name))
 	if len(b) > maxManifestBytes {
-		return name, fmt.Errorf("%s has too many objects (%d): lower the topic's retention, or raise segment.bytes", r.dir, len(m.objects))
+		return fmt.Errorf("%s has too many objects (%d): lower the topic's retention, or raise segment.bytes", r.dir, len(m.objects))
 	}
 	if err := r.store.Put(ctx, r.key(name), b); err != nil {
-		return name, err
+		return err
 	}
-	_, err = r.readManifest(ctx, name)
-	return name, err
+	_, err := r.readManifestFile(ctx, name)
+	return err
 }
 
 // readTail returns the last n bytes of an object that should have size bytes.
@@ -117,7 +127,7 @@ func (r remoteLog) readFooter(ctx context.Context, name string, size int64) (*lo
 	if size <= 0 {
 		return nil, r.named(name, fmt.Errorf("%w: it is empty", logstore.ErrCorruptObject))
 	}
-	tail, err := r.readTail(ctx, name, size, footerGuess)
+	tail, err := r.readTail(ctx, name, size, footerGuess(size))
 	if err != nil {
 		return nil, err
 	}
@@ -138,6 +148,24 @@ func (r remoteLog) readFooter(ctx context.Context, name string, size int64) (*lo
 		return nil, r.named(name, fmt.Errorf("%w: it was uploaded as %q", logstore.ErrCorruptObject, f.Key))
 	}
 	return f, nil
+}
+
+// readListed is readFooter for an entry of a manifest.
+func (r remoteLog) readListed(ctx context.Context, o object) (*logstore.ObjectFooter, error) {
+	f, err := r.readFooter(ctx, o.name, o.size)
+	if err == nil && (f.Base != o.base || f.End != o.end) {
+		return nil, r.named(o.name, fmt.Errorf("%w: it does not hold the offsets that the manifest lists", logstore.ErrCorruptObject))
+	}
+	return f, err
+}
+
+// findFooter is readFooter for an object of unknown size.
+func (r remoteLog) findFooter(ctx context.Context, name string) (*logstore.ObjectFooter, error) {
+	size, err := r.readSize(ctx, name)
+	if err != nil {
+		return nil, err
+	}
+	return r.readFooter(ctx, name, size)
 }
 
 func (r remoteLog) readChunk(ctx context.Context, name string, info logstore.ChunkInfo) (*logstore.Chunk, error) {

@@ -20,23 +20,47 @@ type link struct {
 	epochs   []logstore.EpochStart
 }
 
+func newLink(name string, size int64, f *logstore.ObjectFooter) link {
+	return link{new(manifest).with(name, size, f).objects[0], f.Previous, f.Epochs}
+}
+
 // chains finds objects by their footers, each of which names its predecessor.
 type chains struct {
 	*inspection
-	sizes  map[string]int64   // of all objects in the directory, by name
-	byBase map[int64][]string // their names
+	listing
 }
 
-// Repair rebuilds a lost manifest, and closes a gap between the remote end and the local log. It describes what it did. If the last
-// object is lost, the first call only gives up its producer snapshot.
+// listing is the content of a partition's directory.
+type listing struct {
+	log       remoteLog
+	sizes     map[string]int64   // of all objects, by name
+	byBase    map[int64][]string // their names
+	manifests map[int64][]string // names by end offset
+}
+
+// Repair restores a missing identity object, uploads damaged objects again if the local log has their records, rebuilds a lost manifest,
+// and closes a gap between the remote end and the local log. It describes what it did. If the last object is lost for good, the first call
+// only gives up its producer snapshot.
 //
 // It trusts only the committed record and the footers. The record names the last committed object, so following predecessors from there
 // finds exactly the objects that the lost manifest listed, and no failed upload. Forwards there may be several successors, but each holds
 // records that were committed when it was uploaded. Those can differ only after an unsafe election, which is why a chain must agree with
 // the local log wherever they meet. The log start offset never changes: giving up records is the operator's decision.
 func (in *Inspector) Repair(ctx context.Context, id record.PartitionID) (string, error) {
+	restored, err := in.t.restoreIdentity(ctx)
+	if err != nil {
+		return "", err
+	}
+	if restored {
+		in.t.opt.Logger.Info("restored the identity object of the store")
+		return "restored the store's identity object", nil
+	}
 	var done []string
-	err := in.inspect(ctx, id, func(s *inspection) (err error) {
+	err = in.inspect(ctx, id, func(s *inspection) (err error) {
+		done, err = s.uploadDamaged(ctx)
+		if err != nil || len(done) > 0 {
+			return err
+		}
 		done, err = s.giveUpSnapshot(ctx)
 		if err != nil || len(done) > 0 || s.waiting() {
 			return err
@@ -80,43 +104,44 @@ func (in *Inspector) Repair(ctx context.Context, id record.PartitionID) (string,
 
 // extended returns m with further objects.
 func (m *manifest) extended(links []link) *manifest {
-	next := &manifest{objects: slices.Clone(m.objects), epochs: slices.Clone(m.epochs)}
+	next := &manifest{objects: slices.Clone(m.objects), epochs: slices.Clone(m.epochs), pages: m.pages}
 	for _, l := range links {
 		next.objects = append(next.objects, l.object)
-		for _, e := range l.epochs {
-			if n := len(next.epochs); n == 0 || e.Epoch > next.epochs[n-1].Epoch {
-				next.epochs = append(next.epochs, e)
-			}
-		}
+		next.addEpochs(l.epochs)
 	}
 	return next
 }
 
 func (s *inspection) listChains(ctx context.Context) (*chains, error) {
-	entries, err := s.dir.store.List(ctx, s.dir.dir)
-	if err != nil {
-		return nil, err
-	}
-	c := &chains{inspection: s, sizes: map[string]int64{}, byBase: map[int64][]string{}}
-	for _, e := range entries {
-		name := path.Base(e.Key)
-		if base, _, kind, ok := parseName(name); ok && kind == objectKind {
-			c.sizes[name] = e.Size
-			c.byBase[base] = append(c.byBase[base], name)
-		}
-	}
-	return c, nil
+	l, err := s.dir.list(ctx)
+	return &chains{s, l}, err
 }
 
-func (c *chains) readLink(ctx context.Context, name string) (l link, err error) {
+func (r remoteLog) list(ctx context.Context) (listing, error) {
+	entries, err := r.store.List(ctx, r.dir)
+	l := listing{log: r, sizes: map[string]int64{}, byBase: map[int64][]string{}, manifests: map[int64][]string{}}
+	for _, e := range entries {
+		name := path.Base(e.Key)
+		switch offset, _, kind, ok := parseName(name); {
+		case ok && kind == objectKind:
+			l.sizes[name] = e.Size
+			l.byBase[offset] = append(l.byBase[offset], name)
+		case ok && kind == manifestKind:
+			l.manifests[offset] = append(l.manifests[offset], name)
+		}
+	}
+	return l, err
+}
+
+func (c *listing) readLink(ctx context.Context, name string) (l link, err error) {
 	size, exists := c.sizes[name]
 	if !exists {
-		return l, c.dir.named(name, fs.ErrNotExist)
+		return l, c.log.named(name, fs.ErrNotExist)
 	}
 	err = confirmed(func() error {
-		f, err := c.dir.readFooter(ctx, name, size)
+		f, err := c.log.readFooter(ctx, name, size)
 		if err == nil {
-			l = link{new(manifest).with(name, size, f).objects[0], f.Previous, f.Epochs}
+			l = newLink(name, size, f)
 		}
 		return err
 	})
@@ -192,7 +217,7 @@ func (c *chains) bridge(ctx context.Context) ([]link, error) {
 }
 
 // successors returns the intact objects that continue a chain. An object names no predecessor if that had expired.
-func (c *chains) successors(ctx context.Context, last link) (next []link, err error) {
+func (c *listing) successors(ctx context.Context, last link) (next []link, err error) {
 	for _, name := range c.byBase[last.end] {
 		l, err := c.readLink(ctx, name)
 		if isDamage(err) {
@@ -239,15 +264,13 @@ func (c *chains) matchLocalLog(ctx context.Context, l link, localStart int64) er
 		if err != nil {
 			return err
 		}
-		for rest := chunk.Batches; len(rest) > 0; {
-			remote, _ := record.ParseHeader(rest) // DecodeChunk has checked them
-			rest = rest[remote.Size():]
+		for remote := range batchesOf(chunk) {
 			if remote.BaseOffset < localStart {
 				continue
 			}
 			local, err := c.localHeader(remote.BaseOffset)
 			if err != nil {
-				return fmt.Errorf("%w: %v", errLocalLog, err) //nolint:errorlint // a missing file must not pass for a missing object
+				return err
 			}
 			if local != remote {
 				return differs(remote.BaseOffset)
@@ -258,8 +281,21 @@ func (c *chains) matchLocalLog(ctx context.Context, l link, localStart int64) er
 }
 
 // localHeader returns the header of the local batch that holds an offset.
-func (c *chains) localHeader(offset int64) (record.Header, error) {
-	info, err := c.Log.Read(offset, 1, c.Log.EndOffset(), true)
+func (s *inspection) localHeader(offset int64) (record.Header, error) {
+	h, err := readHeader(s.Log, offset)
+	return h, localError(err)
+}
+
+// localError hides the cause, which may be nil: a missing file must not pass for a missing object.
+func localError(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %s", errLocalLog, err.Error())
+}
+
+func readHeader(log *logstore.Log, offset int64) (record.Header, error) {
+	info, err := log.Read(offset, 1, log.EndOffset(), true)
 	if err != nil {
 		return record.Header{}, err
 	}

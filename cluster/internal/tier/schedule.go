@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"iter"
+	"maps"
 	"slices"
 	"sync"
 	"time"
@@ -36,17 +37,47 @@ type partitionState struct {
 
 	readErr    error
 	readOffset int64 // of readErr
+
+	sizeLimit  sizeLimit
+	sweptBelow int64 // the log start offset at the last sweep of orphans
+
+	summaries      *summaryWriter
+	summarized     summaryContent
+	findings       []finding // replaced on every change
+	findingChanges int
+	findingsLoaded bool // from the previous leader's summary
+}
+
+// stateOf returns the state of a leader. It is nil while a job of another leader epoch runs, and if that epoch is a later one.
+func (t *Tier) stateOf(p Leader) *partitionState {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	state := t.partitions[p.ID]
+	switch {
+	case state == nil:
+	case state.leaderEpoch == p.LeaderEpoch:
+		return state
+	case state.leaderEpoch > p.LeaderEpoch:
+		return nil
+	case state.cancel != nil:
+		state.cancel() // its commit would be rejected
+		return nil
+	}
+	state = &partitionState{leaderEpoch: p.LeaderEpoch, summaries: &summaryWriter{turn: make(chan struct{}, 1)}}
+	t.partitions[p.ID] = state
+	return state
 }
 
 // work is what is due in a partition.
-type work struct{ retention, deletion, upload bool }
+type work struct{ retention, deletion, sweep, upload, summary bool }
 
 // due decides without I/O.
 func (t *Tier) due(p Leader, backlog logstore.Backlog) (w work) {
+	ready := t.identity.Load().err == nil
+	w.summary = ready && t.summaryDue(p)
 	if p.Remote.Disabling {
 		return w
 	}
-	ready := t.identity.Load().err == nil
 	w.upload = ready && backlog.ReadyBytes > 0 && !p.Log.Config().CopyDisabled && !t.hasGap(p)
 	if t.image().TierDeletionPaused() {
 		return w
@@ -54,6 +85,7 @@ func (t *Tier) due(p Leader, backlog logstore.Backlog) (w work) {
 	e := t.expiry(p, backlog.LocalBytes)
 	w.retention = e.coversAll(p.Remote) || ready && e.coversOldest(p.Remote)
 	w.deletion = ready && deletionDue(p.Remote)
+	t.update(p.ID, func(s *partitionState) { w.sweep = ready && !w.deletion && s.sweptBelow < p.Remote.Start })
 	return w
 }
 
@@ -164,6 +196,7 @@ func (t *Tier) scan(s *scheduler) {
 			delete(t.partitions, id)
 		}
 	}
+	maps.DeleteFunc(t.topics, func(_ record.TopicID, d describedTopic) bool { return time.Since(d.at) > idleTTL })
 	forgotten := func(id record.PartitionID) bool { return t.partitions[id] == nil }
 	s.fresh.queue = slices.DeleteFunc(s.fresh.queue, forgotten)
 	s.retries.queue = slices.DeleteFunc(s.retries.queue, forgotten)
@@ -174,22 +207,19 @@ func uploads(p Leader) bool { return !p.Remote.Disabling && !p.Log.Config().Copy
 
 // observe updates a partition's state, and reports whether it needs a job.
 func (t *Tier) observe(p Leader, backlog logstore.Backlog, scan uint64) bool {
+	state := t.stateOf(p)
+	if state == nil {
+		return false
+	}
 	w, now := t.due(p, backlog), time.Now()
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	state := t.partitions[p.ID]
-	if state != nil && state.leaderEpoch != p.LeaderEpoch && state.cancel != nil {
-		state.cancel() // its commit would be rejected
-		return false
-	}
-	if state == nil || state.leaderEpoch != p.LeaderEpoch {
-		state = &partitionState{leaderEpoch: p.LeaderEpoch}
-		t.partitions[p.ID] = state
-	}
+	state.clearFindings(0, p.Remote.Start)
 	state.scan = scan
 	switch {
 	case backlog.ReadyBytes == 0 || !uploads(p):
 		state.pendingSince, state.uploadErr = time.Time{}, nil
+		state.sizeLimit.joinBytes = 0
 	case state.pendingSince.IsZero():
 		state.pendingSince = now
 	}
@@ -223,21 +253,31 @@ func (t *Tier) runJob(ctx context.Context, id record.PartitionID) {
 			return false, nil //nolint:nilerr // the next scan forgets a partition that this node does not lead
 		}
 		err = run(ctx, p)
-		if err == nil || ctx.Err() != nil || t.superseded(p) {
+		if err == nil || ctx.Err() != nil || errors.Is(err, errLeaderChanged) || t.superseded(p) {
+			t.failures.note(operation{message, id}, nil)
 			return true, nil //nolint:nilerr // an interrupted step is repeated with the new record, and is no failure
 		}
+		t.failures.note(operation{message, id}, err)
 		t.logRepeated(message, err, "topic", p.Topic, "partition", id.Partition)
 		t.reprobe.Wake()
 		return true, err
 	}
 	_, retentionErr := step("failed to apply retention to a tiered partition", t.retentionDue, t.applyRetention)
+	summarize := func() error {
+		_, err := step("failed to write the summary of a partition", func(_ Leader, w work) bool { return w.summary }, t.summarize)
+		return err
+	}
+	summaryErr := summarize() // first, or a restore would take the deleted objects for a gap; but a full store must still be emptied
 	_, deletionErr := step("failed to delete expired objects", func(_ Leader, w work) bool { return w.deletion }, t.deleteExpired)
+	_, sweepErr := step("failed to delete expired orphans", func(_ Leader, w work) bool { return w.sweep }, t.sweepOrphans)
 	uploaded, uploadErr := step("failed to upload", func(_ Leader, w work) bool { return w.upload }, t.upload)
 	if uploadErr != nil {
 		t.counts.uploadErrors.Add(1)
+	} else if uploaded {
+		summaryErr = summarize()
 	}
 	t.update(id, func(state *partitionState) {
-		state.retentionErr = errors.Join(retentionErr, deletionErr)
+		state.retentionErr = errors.Join(retentionErr, deletionErr, sweepErr, summaryErr)
 		if uploaded {
 			state.uploadErr = uploadErr
 		}

@@ -33,11 +33,7 @@ func (t *Tier) ProducerSnapshot(ctx context.Context, id record.PartitionID, rec 
 
 func (r remoteLog) readLastSnapshot(ctx context.Context, rec *metadata.RemoteLog) ([]byte, error) {
 	name := path.Base(rec.LastObject)
-	size, err := r.readSize(ctx, name)
-	if err != nil {
-		return nil, err
-	}
-	f, err := r.readFooter(ctx, name, size)
+	f, err := r.findFooter(ctx, name)
 	if err != nil {
 		return nil, err
 	}

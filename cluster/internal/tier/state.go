@@ -32,6 +32,7 @@ const slowCommit = 5 * time.Second
 type Status struct {
 	LogStart, LocalStart, RemoteEnd int64
 	LocalBytes, RemoteBytes         int64
+	TotalBytes                      int64     // of both tiers, with each record counted once
 	PendingBytes                    int64     // of closed segments that are not uploaded
 	PendingSince                    time.Time // since when a segment has been ready without any upload; zero if none is ready
 	Objects                         int
@@ -40,7 +41,7 @@ type Status struct {
 	ProducerID int64 // of the transaction that blocks uploads; -1 if none is known
 
 	Err     error // of the latest upload, retention or deletion
-	ReadErr error // of a remote read, until that offset is read or deleted
+	ReadErr error // of a remote read or a check, until that offset is read, checked or deleted
 }
 
 // Status returns false unless this node leads the partition and it is tiered. It makes no store request.
@@ -56,9 +57,13 @@ func (t *Tier) Status(id record.PartitionID) (Status, bool) {
 		LogStart: p.Remote.Start, LocalStart: p.Log.StartOffset(), RemoteEnd: p.Remote.End, LocalBytes: p.Log.Size(),
 		RemoteBytes: p.Remote.Bytes, PendingBytes: backlog.ClosedBytes, PendingSince: state.pendingSince, Objects: int(p.Remote.Objects),
 		Blocked: t.blocker(p, backlog, &state), ProducerID: record.NoProducerID, Err: cmp.Or(state.uploadErr, state.retentionErr),
+		TotalBytes: p.Remote.Bytes + backlog.LocalBytes,
 	}
 	if state.readOffset >= p.Remote.Start {
 		s.ReadErr = state.readErr
+	}
+	if live := liveFindings(state.findings, p.Remote); len(live) > 0 && !isDamage(s.ReadErr) {
+		s.ReadErr = live[0]
 	}
 	if s.Blocked == BlockedByStore {
 		s.Err = cmp.Or(t.identity.Load().err, s.Err)
@@ -101,7 +106,7 @@ func isStoreError(err error) bool {
 // Health describes the store as this node sees it.
 type Health struct {
 	Ready bool      // the latest probe has read the cluster's identity
-	Err   error     // why not; or else why an upload fails in the store
+	Err   error     // why not; or else why an upload fails in the store, or another operation keeps failing
 	Since time.Time // of Err
 }
 
@@ -117,6 +122,9 @@ func (t *Tier) Health() Health {
 		if isStoreError(s.uploadErr) && (h.Err == nil || s.pendingSince.Before(h.Since)) {
 			h.Err, h.Since = s.uploadErr, s.pendingSince
 		}
+	}
+	if lasting := t.failures.oldest(); lasting.err != nil && (h.Err == nil || isDamage(h.Err)) {
+		h.Err, h.Since = lasting.err, lasting.first
 	}
 	return h
 }

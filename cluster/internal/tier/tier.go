@@ -38,6 +38,8 @@ type Replicas interface {
 	CommitLogStart(ctx context.Context, p Leader, start int64) error
 	// SetTierStore reports the identity that this node has just read from its store, or "" if it cannot.
 	SetTierStore(id string)
+	// Yield transfers the leadership of a partition to an in-sync replica.
+	Yield(ctx context.Context, id record.PartitionID, to int32) error
 }
 
 // Controller is this node's part of the controller quorum.
@@ -53,6 +55,8 @@ type Options struct {
 	Store      store.Store
 	Replicas   Replicas
 	Controller Controller
+	// TopicConfigs returns the effective configs of a topic, and the names of those that are set on it.
+	TopicConfigs func(*metadata.Image, *metadata.Topic) (values map[string]string, overrides []string)
 	// Now returns the checked time, by which retention may delete.
 	Now               func() (now time.Time, ok bool)
 	CacheBytes        int64
@@ -79,13 +83,17 @@ type Tier struct {
 	identity    atomic.Pointer[identityState]
 	reprobe     loop.Waker
 	rescan      loop.Waker
+	reprove     loop.Waker
+	failures    failures
 	uploadSlots uploadSlots
 	counts      counts
 
 	manifestReads, manifestWrites manifestBudget // separate, because a write begins with a read
 
-	mu             sync.Mutex // guards the following, with the values of the map; never held over I/O
+	mu             sync.Mutex // guards the following, with the values of the maps; never held over I/O
 	partitions     map[record.PartitionID]*partitionState
+	proofs         map[record.PartitionID]*proofState
+	topics         map[record.TopicID]describedTopic
 	lagPeriodBegan time.Time
 }
 
@@ -94,7 +102,8 @@ func New(opt Options) *Tier {
 	t := &Tier{
 		opt: opt, logLimit: loop.NewLogLimiter(time.Minute), reprobe: loop.NewWaker(), rescan: loop.NewWaker(),
 		uploadSlots: newUploadSlots(), manifestReads: newManifestBudget(), manifestWrites: newManifestBudget(),
-		partitions: map[record.PartitionID]*partitionState{},
+		partitions: map[record.PartitionID]*partitionState{}, proofs: map[record.PartitionID]*proofState{},
+		topics: map[record.TopicID]describedTopic{}, reprove: loop.NewWaker(), failures: failures{current: map[operation]failure{}},
 	}
 	t.ctx, t.stop = context.WithCancel(context.Background())
 	share := opt.CacheBytes / 32
@@ -111,6 +120,8 @@ func (t *Tier) Run(ctx context.Context) {
 	var loops sync.WaitGroup
 	loops.Go(func() { t.watchIdentity(ctx) })
 	loops.Go(func() { t.deleteTombstones(ctx) })
+	loops.Go(func() { t.proveUploads(ctx) })
+	loops.Go(func() { t.yieldWithoutStore(ctx) })
 	t.schedule(ctx)
 	t.stop()
 	loops.Wait()

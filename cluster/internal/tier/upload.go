@@ -6,14 +6,17 @@ import (
 	"fmt"
 	"math"
 	"path"
+	"strings"
 	"time"
 
 	"cordwood/fsm/metadata"
 	"cordwood/logstore"
+	"cordwood/logstore/store"
 )
 
 const (
 	maxObjectBytes = 1 << 30
+	minCutBytes    = 64 << 10
 	// retentionSteps limits an object to this fraction of the retention, because retention deletes whole objects.
 	retentionSteps = 8
 	// commitTimeout is long because giving up leaves an orphan, and the next attempt needs the controller as well.
@@ -40,7 +43,15 @@ func (t *Tier) upload(ctx context.Context, p Leader) error {
 		return err
 	}
 	name := newName(p.Remote.End, p.LeaderEpoch, objectKind)
-	source, err := t.putObject(ctx, p, r, name)
+	if t.image().TierDeletionPaused() {
+		name = strings.Replace(name, ".", pausedTag+".", 1)
+	}
+	spec := objectSpec(p, r.key(name))
+	t.update(p.ID, func(s *partitionState) { s.sizeLimit.apply(&spec) })
+	source, err := t.putObject(ctx, r, name, func() (*logstore.ObjectSource, error) { return p.Log.NewObject(spec) })
+	if err != nil && source != nil {
+		t.update(p.ID, func(s *partitionState) { s.sizeLimit.lower(source.Footer.BatchBytes(), err) })
+	}
 	if errors.Is(err, logstore.ErrNothingToUpload) {
 		return nil
 	}
@@ -57,23 +68,46 @@ func (t *Tier) upload(ctx context.Context, p Leader) error {
 	return nil
 }
 
-// putObject writes an object that starts at the remote end, and verifies it.
-func (t *Tier) putObject(ctx context.Context, p Leader, r remoteLog, name string) (*logstore.ObjectSource, error) {
+// sizeLimit makes a partition's objects smaller after failed uploads. A proxy may limit the size or the duration of a request, and the
+// backlog, with the object, would otherwise grow with every failure. Zero is no limit.
+type sizeLimit struct {
+	joinBytes int64 // until the backlog is gone
+	cutBytes  int64 // for the rest of the leader epoch
+}
+
+func (l *sizeLimit) lower(failedBytes int64, cause error) {
+	if errors.Is(cause, store.ErrSizeRejected) {
+		l.cutBytes = max(failedBytes/2, minCutBytes)
+	}
+	l.joinBytes = max(failedBytes/4, 1)
+}
+
+func (l *sizeLimit) apply(spec *logstore.ObjectSpec) {
+	spec.CutBytes = l.cutBytes
+	if l.joinBytes > 0 {
+		spec.MaxBytes = min(spec.MaxBytes, l.joinBytes)
+	}
+}
+
+// putObject writes an object and verifies it. It returns the object with an error of the store too.
+func (t *Tier) putObject(
+	ctx context.Context, r remoteLog, name string, build func() (*logstore.ObjectSource, error),
+) (*logstore.ObjectSource, error) {
 	slot, err := t.uploadSlots.acquire(ctx)
 	if err != nil {
 		return nil, err
 	}
 	defer slot.release()
 	r.store = slotStore{r.store, slot}
-	source, err := p.Log.NewObject(objectSpec(p, r.key(name)))
+	source, err := build()
 	if err != nil {
 		return nil, fmt.Errorf("%w: %w", errLocalLog, err)
 	}
 	if err := r.store.PutFrom(ctx, r.key(name), source, source.Size()); err != nil {
-		return nil, err
+		return source, err
 	}
 	if _, err := r.verify(ctx, name, source.Size()); err != nil {
-		return nil, fmt.Errorf("verify the upload: %w", err)
+		return source, fmt.Errorf("verify the upload: %w", err)
 	}
 	return source, nil
 }
@@ -117,11 +151,15 @@ func (t *Tier) commitManifest(ctx context.Context, p Leader, build func() (*mani
 		})
 	}
 	if err != nil {
-		t.discard(ctx, p, next.Key, err)
+		for _, key := range append(next.newPages, next.Key) {
+			t.discard(ctx, p, key, err)
+		}
 		return err
 	}
 	t.manifests.drop(p.Remote.Key)
-	t.removeUnused(ctx, p.Remote.Key)
+	for _, key := range append(next.oldPages, p.Remote.Key) {
+		t.removeUnused(ctx, key)
+	}
 	return nil
 }
 
@@ -130,6 +168,8 @@ type storedManifest struct {
 	metadata.Manifest
 	end      int64
 	endEpoch int32
+
+	newPages, oldPages []string // keys of those that it adds, and no longer needs
 }
 
 // storeManifest returns the key even if the write fails.
@@ -140,14 +180,27 @@ func (t *Tier) storeManifest(ctx context.Context, p Leader, build func() (*manif
 		return next, err
 	}
 	defer release()
-	m, err := build()
-	if err != nil || len(m.objects) == 0 {
+	built, err := build()
+	if err != nil {
 		return next, err
 	}
-	r := t.remoteLog(p.Remote.ID, p.ID.Partition)
-	name, err := r.writeManifest(ctx, m, p.LeaderEpoch)
+	r, m := t.remoteLog(p.Remote.ID, p.ID.Partition), built
+	var page *manifest
+	if t.image().Level() >= pagesLevel {
+		m, page = built.repaged(p.LeaderEpoch)
+	}
+	next.newPages, next.oldPages = r.pagesOnlyIn(m, built), r.pagesOnlyIn(built, m)
+	if len(m.objects) == 0 {
+		return next, nil
+	}
+	if page != nil {
+		if err := r.writeManifestFile(ctx, path.Base(next.newPages[0]), page); err != nil {
+			return next, err
+		}
+	}
+	name := newName(m.end(), p.LeaderEpoch, manifestKind)
 	next.Manifest = m.summary(r, name)
-	if err != nil {
+	if err := r.writeManifestFile(ctx, name, m.head()); err != nil {
 		return next, err
 	}
 	t.manifests.put(next.Key, m, m.memory())

@@ -175,7 +175,9 @@ func TestFailingPartitionsLeaveRoomForTheOthers(t *testing.T) {
 				return nil
 			}
 			mu.Lock()
-			attempts[path.Dir(key)]++
+			if strings.HasSuffix(key, objectKind) {
+				attempts[path.Dir(key)]++
+			}
 			mu.Unlock()
 			loop.Sleep(ctx, timeout)
 			return errInjected
@@ -309,7 +311,9 @@ func TestDeletedTopicLeavesNothingAndSparesItsSuccessor(t *testing.T) {
 		p.addObject(100, 1)
 		settle()
 		require.Empty(t, f.Image().TierTombstones())
-		require.ElementsMatch(t, []string{"c/identity", p.remote().Key, p.remote().LastObject}, f.store.keys(""))
+		summary := f.store.keys(summaryKind)[0]
+		require.Contains(t, summary, p.remote().ID)
+		require.ElementsMatch(t, []string{"c/identity", p.remote().Key, p.remote().LastObject, summary}, f.store.keys(""))
 	})
 }
 

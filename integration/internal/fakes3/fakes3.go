@@ -17,6 +17,7 @@ import (
 	"os"
 	"path"
 	"path/filepath"
+	"slices"
 	"strconv"
 	"strings"
 	"sync/atomic"
@@ -143,7 +144,7 @@ func apply(objects store.Store, r *http.Request, body []byte) (status int, respo
 	_, key, _ := strings.Cut(strings.TrimPrefix(r.URL.Path, "/"), "/") // the bucket has any name
 	switch {
 	case isListing(r):
-		response, err = list(ctx, objects, r.URL.Query().Get("prefix"))
+		response, err = list(ctx, objects, r.URL.Query().Get("prefix"), r.URL.Query().Get("delimiter"))
 		return http.StatusOK, response, err
 	case r.Method == http.MethodPut:
 		sum := md5.Sum(body) //nolint:gosec // S3's checksum
@@ -169,24 +170,29 @@ func apply(objects store.Store, r *http.Request, body []byte) (status int, respo
 }
 
 // list returns everything below a prefix that ends with a slash, in one page.
-func list(ctx context.Context, objects store.Store, prefix string) ([]byte, error) {
+func list(ctx context.Context, objects store.Store, prefix, delimiter string) ([]byte, error) {
 	type content struct {
 		Key          string
 		Size         int64
 		LastModified time.Time
 	}
+	type directory struct{ Prefix string }
 	var page struct {
-		XMLName  xml.Name `xml:"ListBucketResult"`
-		Contents []content
+		XMLName        xml.Name `xml:"ListBucketResult"`
+		Contents       []content
+		CommonPrefixes []directory
 	}
 	entries, err := objects.List(ctx, path.Clean(prefix))
 	if err != nil {
 		return nil, err
 	}
 	for _, e := range entries {
-		if !strings.HasSuffix(e.Key, ".tmp") { // S3 does not show an unfinished write
+		if name, _, nested := strings.Cut(strings.TrimPrefix(e.Key, prefix), delimiter); nested && delimiter != "" {
+			page.CommonPrefixes = append(page.CommonPrefixes, directory{prefix + name + delimiter})
+		} else if !strings.HasSuffix(e.Key, ".tmp") { // S3 does not show an unfinished write
 			page.Contents = append(page.Contents, content{e.Key, e.Size, e.Modified.UTC()})
 		}
 	}
+	page.CommonPrefixes = slices.Compact(page.CommonPrefixes)
 	return xml.Marshal(page)
 }

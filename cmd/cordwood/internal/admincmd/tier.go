@@ -14,9 +14,9 @@ import (
 	"cordwood/transport/client"
 )
 
-// NewTierCommand returns the tier command.
-func NewTierCommand(a *cli.App) *cobra.Command {
-	return cli.Group("tier", "Inspect and repair tiered storage", nil, newTierStatus(a), newTierCheck(a), newTierResume(a))
+// NewTierCommand returns the tier command. restore is its subcommand that copies records.
+func NewTierCommand(a *cli.App, restore *cobra.Command) *cobra.Command {
+	return cli.Group("tier", "Inspect, repair and restore tiered storage", nil, newTierStatus(a), newTierCheck(a), newTierResume(a), restore)
 }
 
 func newTierStatus(a *cli.App) *cobra.Command {
@@ -58,8 +58,12 @@ func (v *tierStatusView) Table(w io.Writer, _ bool) {
 	if v.DeletionPaused {
 		_, _ = fmt.Fprintln(w, "deletion is paused, because the metadata was restored: run cordwood tier check, then cordwood tier resume")
 	}
-	if len(v.Partitions) == 0 {
+	if v.Hidden {
+		_, _ = fmt.Fprintln(w, "\nsome tiered topics are not shown, because this user lacks Describe on them")
+	} else if len(v.Partitions) == 0 {
 		_, _ = fmt.Fprintln(w, "\nno tiered partitions")
+	}
+	if len(v.Partitions) == 0 {
 		return
 	}
 	_, _ = fmt.Fprintln(w, "\nPARTITION\tLEADER\tSTART\tLOCAL START\tREMOTE END\tLOCAL\tREMOTE\tOBJECTS\tPENDING\tSTATUS")
@@ -128,6 +132,9 @@ func checkResumable(s *client.TierStatus) error {
 	if !s.DeletionPaused {
 		return nil
 	}
+	if s.Hidden {
+		return hiddenTieredTopics()
+	}
 	for i := range s.Partitions {
 		switch p := &s.Partitions[i]; {
 		case p.Unknown != "":
@@ -139,25 +146,64 @@ func checkResumable(s *client.TierStatus) error {
 	return nil
 }
 
+// checkStoreKnown refuses unless the store is known to have no records that the cluster lacks.
+func checkStoreKnown(ctx context.Context, c *client.Client) error {
+	results, err := c.CheckTier(ctx, client.TierCheckOptions{})
+	if err != nil {
+		return err
+	}
+	for i := range results {
+		p := &results[i]
+		if p.Err != nil {
+			return cli.NewFailure(cli.ExitRefused, "the state of %s/%d is unknown: %s", p.Topic, p.Partition, p.Error)
+		}
+		for _, problem := range slices.Backward(p.Problems) {
+			if advice := resumeObstacles[problem.Kind]; advice != "" {
+				return cli.NewFailure(cli.ExitRefused, "%s/%d: %s: %s; %s", p.Topic, p.Partition, problem.Kind, problem.Detail, advice)
+			}
+		}
+	}
+	return nil
+}
+
+// resumeObstacles has the advice for each kind of problem that prevents resuming.
+var resumeObstacles = map[string]string{
+	"store-ahead":   "save those records with cordwood tier restore --rename, then pass --accept-loss",
+	"manifest-lost": "another cluster may have replaced it: run cordwood tier check --repair",
+}
+
 func newTierResume(a *cli.App) *cobra.Command {
-	var yes bool
+	var yes, acceptLoss bool
 	cmd := &cobra.Command{Use: "resume", Short: "Let tiered topics delete again after the metadata was restored",
-		Long: "After node adopt or cluster recover, tiered topics delete nothing, in the object store or locally: the metadata may be old, " +
+		Long: "After node adopt, cluster recover, or a start from copies of all disks, tiered topics delete nothing, in the object store " +
+			"or locally: the metadata may be old, " +
 			"or the original cluster alive. Resume once no other cluster uses this cluster's objects, and tier check passes. " +
-			"It is refused while a tiered partition has a gap or no leader.",
+			"It is refused while a tiered partition has a gap or no leader, or the store has records that the cluster lacks.",
 		Example: "  cordwood tier check --repair && cordwood tier resume", Args: cli.Takes(0, 0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if err := a.Confirm(cmd.Context(), yes, "Resuming deletion in the object store"); err != nil {
 				return err
 			}
-			return a.ShowResult(cmd.Context(), &tierResumeView{}, func(ctx context.Context, c *client.Client) (cli.View, error) {
-				before, err := c.TierStatus(ctx)
+			return a.Show(cmd.Context(), &tierResumeView{}, func(ctx context.Context) (cli.View, error) {
+				c, err := a.Connect(ctx)
+				if err != nil {
+					return nil, err
+				}
+				defer c.Close()
+				before, err := tierStatusWithin(ctx, a, c)
 				if err != nil {
 					return nil, err
 				}
 				if err := checkResumable(before); err != nil {
 					return nil, err
 				}
+				if before.DeletionPaused && !acceptLoss {
+					if err := checkStoreKnown(ctx, c); err != nil {
+						return nil, err
+					}
+				}
+				ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+				defer cancel()
 				if err := c.ResumeTierDeletion(ctx); err != nil {
 					return nil, err
 				}
@@ -165,5 +211,6 @@ func newTierResume(a *cli.App) *cobra.Command {
 			})
 		}}
 	cmd.Flags().BoolVar(&yes, "yes", false, "Do not ask")
+	cmd.Flags().BoolVar(&acceptLoss, "accept-loss", false, "Resume although the store may have records that the cluster lacks")
 	return a.Shaped(cmd, &tierResumeView{})
 }

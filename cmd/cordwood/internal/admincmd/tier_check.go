@@ -15,19 +15,28 @@ import (
 
 func newTierCheck(a *cli.App) *cobra.Command {
 	var opt client.TierCheckOptions
+	var yes bool
 	cmd := &cobra.Command{Use: "check [TOPIC...]", Short: "Compare the object store with the metadata, and repair it",
 		Long: "Have each leader check that its partition's manifest and objects exist, with the right sizes and footers, and that they " +
 			"reach its local log. --deep also downloads every record and checks its checksum. --timeout does not limit the check.\n\n" +
-			"--repair rebuilds a lost manifest from the objects' footers, and closes a gap that old metadata has left. If the last " +
-			"object is lost, it lets replicas start without the producer state in it, so that a retried batch may be appended twice. " +
-			"It never drops a record, and cannot bring back an object. --delete-orphans deletes what failed uploads of earlier leaders " +
-			"have left, in partitions that pass the check. Both need Alter on the cluster.\n\n" +
-			"Exit codes: 0 everything is intact; 20 something is damaged; 8 some partition could not be checked or cleaned.",
+			"--repair uploads a missing or corrupt object again if the leader has its records, rebuilds a lost manifest from the objects' " +
+			"footers, closes a gap that old metadata has left, and restores the identity object of a store that has all manifests. If the " +
+			"last object is lost for good, it lets replicas start without the producer state in it, so that a retried batch may be " +
+			"appended twice. It never drops a record. --delete-orphans deletes what failed uploads of earlier leaders have left, in " +
+			"partitions that pass the check. --delete-unknown deletes objects with records that the log lacks, as after a restore of " +
+			"old disks: they may be the only copy. All three need Alter on the cluster.\n\n" +
+			"Exit codes: 0 everything is intact; 20 something is damaged; 8 some partition could not be checked or cleaned; " +
+			"6 some tiered topic is hidden from the user.",
 		Example: "  cordwood tier check\n  cordwood tier check orders --deep\n  cordwood tier check --repair --delete-orphans",
 		Args:    cli.Takes(0, -1, "topic names"), ValidArgsFunction: a.CompleteTopics,
 		RunE: func(cmd *cobra.Command, args []string) error {
 			if a.Watch > 0 {
 				return cli.Usage("tier check does not support --watch")
+			}
+			if opt.DeleteUnknown {
+				if err := a.Confirm(cmd.Context(), yes, "Deleting objects that may hold the only copy of acknowledged records"); err != nil {
+					return err
+				}
 			}
 			return a.Show(cmd.Context(), &tierCheckView{}, func(ctx context.Context) (cli.View, error) {
 				c, err := a.Connect(ctx)
@@ -35,18 +44,40 @@ func newTierCheck(a *cli.App) *cobra.Command {
 					return nil, err
 				}
 				defer c.Close()
+				status, err := tierStatusWithin(ctx, a, c, args...)
+				if err != nil {
+					return nil, err
+				}
+				if status.Hidden && len(status.Partitions) == 0 {
+					return nil, hiddenTieredTopics()
+				}
 				results, err := c.CheckTier(ctx, opt, args...)
 				if err != nil {
 					return nil, err
 				}
 				v := &tierCheckView{APIVersion: cli.APIVersion, Deep: opt.Deep, Partitions: results}
-				return v, v.outcome()
+				if err := v.outcome(); err != nil || !status.Hidden {
+					return v, err
+				}
+				return v, hiddenTieredTopics()
 			})
 		}}
 	cmd.Flags().BoolVar(&opt.Deep, "deep", false, "Download and check every record")
-	cmd.Flags().BoolVar(&opt.Repair, "repair", false, "Rebuild lost manifests and close gaps from the objects' footers")
+	cmd.Flags().BoolVar(&opt.Repair, "repair", false, "Upload damaged objects again, rebuild lost manifests and close gaps")
 	cmd.Flags().BoolVar(&opt.DeleteOrphans, "delete-orphans", false, "Delete objects that nothing refers to")
+	cmd.Flags().BoolVar(&opt.DeleteUnknown, "delete-unknown", false, "Delete objects with records that the log lacks, which loses them")
+	cmd.Flags().BoolVar(&yes, "yes", false, "Do not ask")
 	return a.Shaped(cmd, &tierCheckView{})
+}
+
+func tierStatusWithin(ctx context.Context, a *cli.App, c *client.Client, topics ...string) (*client.TierStatus, error) {
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	return c.TierStatus(ctx, topics...)
+}
+
+func hiddenTieredTopics() error {
+	return cli.NewFailure(cli.ExitUnauthorised, "some tiered topics were not checked, because this user lacks Describe on them")
 }
 
 type tierCheckView struct {
@@ -115,6 +146,10 @@ func tierCheckNotes(p *client.TierCheck, wide bool) (notes []string) {
 			break
 		}
 		notes = append(notes, problem.Kind+": "+problem.Detail)
+	}
+	if p.Unknown.Objects > 0 {
+		notes = append(notes, fmt.Sprintf("kept %s of %s with records that the log lacks; see tier restore --last-object, and --delete-unknown",
+			cli.Count(p.Unknown.Objects, "unknown object"), client.Bytes(p.Unknown.Bytes)))
 	}
 	if p.Deleted.Objects > 0 {
 		notes = append(notes, fmt.Sprintf("deleted %s of %s", cli.Count(p.Deleted.Objects, "orphan"), client.Bytes(p.Deleted.Bytes)))

@@ -57,9 +57,10 @@ type RestoredTopic struct {
 // restoration is one run of Restore.
 type restoration struct {
 	*Job
-	target *logcopy.Conn
-	opt    RestoreOptions
-	m      *manifest // with the selected topics only
+	target   *logcopy.Conn
+	opt      RestoreOptions
+	m        *manifest                 // with the selected topics only
+	external map[string]*ExternalTopic // by name, if the records are not in a backup
 
 	mu     sync.Mutex // guards result while workers run
 	result Restored
@@ -73,6 +74,11 @@ func (j *Job) Restore(ctx context.Context, target *logcopy.Conn, opt RestoreOpti
 	if err := r.load(ctx); err != nil {
 		return nil, err
 	}
+	return r.run(ctx)
+}
+
+func (r *restoration) run(ctx context.Context) (*Restored, error) {
+	j, target, opt := r.Job, r.target, r.opt
 	missing, err := r.planTopics(ctx)
 	if err != nil {
 		return nil, err
@@ -241,13 +247,9 @@ func (p *partitionImport) writeOnce(ctx context.Context) error {
 		return err
 	}
 	d, from := newDigest(), int64(0) // the offsets below the first batch become fillers
-	for i := range p.Ranges {
-		chunk, err := rangeRef{&p.Ranges[i], &p.m.Topics[p.topicIndex], int(p.id.Number)}.read(ctx, p.Store)
-		if err != nil {
-			return err
-		}
-		size := int(p.Ranges[i].Size)
-		chunk.From, from = from, chunk.End
+	err := p.read(ctx, func(batches []byte, end, size int64) error {
+		chunk := logcopy.Chunk{From: from, End: end, Batches: batches}
+		from = end
 		for h, batch := range chunk.All() {
 			if h.EndOffset() <= p.Start { // deleted between two backups
 				chunk.Batches = chunk.Batches[len(batch):]
@@ -257,9 +259,10 @@ func (p *partitionImport) writeOnce(ctx context.Context) error {
 		if err := p.writer.Append(ctx, chunk); err != nil {
 			return err
 		}
-		if err := p.Meter.Add(ctx, int64(size), size); err != nil {
-			return err
-		}
+		return p.Meter.Add(ctx, size, int(size))
+	})
+	if err != nil {
+		return err
 	}
 	if err := p.writer.Append(ctx, logcopy.Chunk{From: from, End: p.End}); err != nil {
 		return err
@@ -271,6 +274,24 @@ func (p *partitionImport) writeOnce(ctx context.Context) error {
 		return nil
 	}
 	return p.writer.DeleteBefore(ctx, p.Start)
+}
+
+// read is ExternalPartition.Read for any partition.
+func (p *partitionImport) read(ctx context.Context, each func(batches []byte, end, size int64) error) error {
+	t := &p.m.Topics[p.topicIndex]
+	if external := p.external[t.Name]; external != nil {
+		return external.Partitions[p.id.Number].Read(ctx, each)
+	}
+	for i := range p.Ranges {
+		chunk, err := rangeRef{&p.Ranges[i], t, int(p.id.Number)}.read(ctx, p.Store)
+		if err != nil {
+			return err
+		}
+		if err := each(chunk.Batches, chunk.End, p.Ranges[i].Size); err != nil {
+			return err
+		}
+	}
+	return nil
 }
 
 // checkEnd checks that exactly the backup's offsets are committed.

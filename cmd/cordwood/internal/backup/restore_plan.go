@@ -89,7 +89,11 @@ func (r *restoration) owners() map[string]string {
 	options := sha256.Sum256(fmt.Append(nil, r.opt.Configs, r.opt.Replication))
 	owners := map[string]string{}
 	for _, t := range r.result.Topics {
-		owners[t.Name] = fmt.Sprintf("restore of %s from backup %s with options %x", t.Source, r.m.ID, options[:4])
+		origin := "backup " + r.m.ID
+		if external := r.external[t.Source]; external != nil {
+			origin = external.Origin
+		}
+		owners[t.Name] = fmt.Sprintf("restore of %s from %s with options %x", t.Source, origin, options[:4])
 	}
 	return owners
 }

@@ -177,11 +177,39 @@ func (a *App) reachedEnds(ctx context.Context, c *client.Client, l *LogReader) (
 			l.position[p] = l.Ends[p]
 			ended = append(ended, p)
 		case stuck:
-			return ended, NewFailure(ExitUnreachable, "%s/%d: no records came for %s, from offset %d of %d",
-				l.Topic, p, a.Timeout, l.position[p], l.Ends[p])
+			return ended, NewFailure(ExitUnreachable, "%s/%d: no records came for %s, from offset %d of %d%s",
+				l.Topic, p, a.Timeout, l.position[p], l.Ends[p], a.storeObstacle(ctx, c, l, p))
 		}
 	}
 	return ended, nil
+}
+
+// storeObstacle explains a partition that is stuck at an uploaded offset. It returns "" for any other.
+func (a *App) storeObstacle(ctx context.Context, c *client.Client, l *LogReader, number int32) string {
+	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
+	defer cancel()
+	topics, err := c.Topics(ctx, l.Topic)
+	if err != nil || int(number) >= len(topics[0].Partitions) {
+		return ""
+	}
+	p := &topics[0].Partitions[number]
+	if p.Info.Remote == nil || l.position[number] >= p.Info.Remote.End {
+		return ""
+	}
+	const inStore = ": they are in the object store"
+	if status, err := c.TierStatus(ctx, l.Topic); err == nil { // it needs Describe on the cluster
+		for _, n := range status.Nodes {
+			if n.Node == p.Leader && n.StoreError != "" {
+				return fmt.Sprintf("%s, which node %d cannot use: %s", inStore, n.Node, n.StoreError)
+			}
+		}
+		for _, tiered := range status.Partitions {
+			if tiered.Partition == number && tiered.Unreadable != "" {
+				return inStore + ", and unreadable: " + tiered.Unreadable
+			}
+		}
+	}
+	return inStore + "; see cordwood tier status"
 }
 
 // skipAborted ends the partitions that have only aborted records left. Their marker may lie beyond the end, so no record signals it.

@@ -9,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"cordwood/cmd/cordwood/internal/backup"
@@ -32,7 +33,11 @@ func NewBackupCommand(a *cli.App) *cobra.Command {
 	f := &backupFlags{parallel: 4}
 	cmd := cli.Group("backup", "Back up topics to a directory or S3, and restore them at the same offsets", nil,
 		newBackupCreate(a, f), newBackupList(a, f), newBackupVerify(a, f), newBackupRestore(a, f), newBackupPrune(a, f))
-	flags := cmd.PersistentFlags()
+	f.addStoreFlags(cmd.PersistentFlags())
+	return cmd
+}
+
+func (f *backupFlags) addStoreFlags(flags *pflag.FlagSet) {
 	flags.DurationVar(&f.store.Timeout, "store-timeout", 2*time.Minute, "How long a read, write or listing may make no progress")
 	flags.StringVar(&f.store.S3.Endpoint, "s3-endpoint", "", "URL of the S3 service; required for s3:// (AWS_ENDPOINT_URL_S3)")
 	flags.StringVar(&f.store.S3.Region, "s3-region", "", "Region of the bucket (AWS_REGION)")
@@ -43,7 +48,6 @@ func NewBackupCommand(a *cli.App) *cobra.Command {
 	flags.StringVar(&f.store.S3.Encryption, "s3-encryption", "", "Server-side encryption: AES256 or aws:kms (default: that of the bucket)")
 	flags.StringVar(&f.store.S3.KMSKey, "s3-kms-key", "", "Id of the key for aws:kms (default: that of the service)")
 	flags.StringVar(&f.store.S3.Auth, "s3-auth", store.AuthStatic, "Source of S3 credentials: static, web-identity or instance-role")
-	return cmd
 }
 
 // copies adds the flags of a command that reads or writes records.

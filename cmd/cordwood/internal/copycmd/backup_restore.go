@@ -4,6 +4,7 @@ import (
 	"strings"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 
 	"cordwood/cmd/cordwood/internal/backup"
 	"cordwood/cmd/cordwood/internal/cli"
@@ -67,14 +68,19 @@ func newBackupRestore(a *cli.App, shared *backupFlags) *cobra.Command {
 		}}, &backupRestoredView{})
 	flags := cmd.Flags()
 	flags.StringVar(&f.pattern, "topics", "", "Regular expression that matches whole topic names in the backup (default: all)")
-	flags.StringArrayVar(&f.renames, "rename", nil, "Restore a topic under another name, OLD=NEW; repeatable")
-	flags.StringArrayVarP(&f.configs, "config", "c", nil, "Override a config of every restored topic, KEY=VALUE; repeatable")
-	flags.Int16VarP(&f.Replication, "replication", "r", 0, "Replication factor (default: that of the source)")
-	flags.BoolVar(&f.AllowExpired, "allow-expired", false, "Restore records older than retention.ms, although retention will delete them")
+	f.addTopicFlags(flags)
 	flags.StringVar(&f.acls, "acls", string(logcopy.ACLsSelected),
 		"ACLs to restore: selected (of the restored topics and groups), all or none")
 	flags.BoolVar(&f.Quotas, "quotas", false, "Also restore client quotas, replacing values that are set")
 	flags.StringVar(&f.skipGroups, "skip-groups", "", "Regular expression that matches whole names of groups whose offsets are not restored")
-	flags.BoolVar(&f.DryRun, "dry-run", false, "Only check, and show what would be restored")
 	return shared.copies(cmd)
+}
+
+// addTopicFlags adds the flags that tier restore has too.
+func (f *restoreFlags) addTopicFlags(flags *pflag.FlagSet) {
+	flags.StringArrayVar(&f.renames, "rename", nil, "Restore a topic under another name, OLD=NEW; repeatable")
+	flags.StringArrayVarP(&f.configs, "config", "c", nil, "Override a config of every restored topic, KEY=VALUE; repeatable")
+	flags.Int16VarP(&f.Replication, "replication", "r", 0, "Replication factor (default: that of the source)")
+	flags.BoolVar(&f.AllowExpired, "allow-expired", false, "Restore records older than retention.ms, although retention will delete them")
+	flags.BoolVar(&f.DryRun, "dry-run", false, "Only check, and show what would be restored")
 }
