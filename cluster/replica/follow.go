@@ -141,6 +141,7 @@ func (p *Partition) Answer(seq int64, a partition.FollowerResponse, batches []by
 		p.notifyReaders() // they need mu, so they see the new value
 	}
 	p.log.SetHighWatermark(hw)
+	p.noteLeaderStart(a)
 	p.mu.Unlock()
 	if err == nil && start > p.log.StartOffset() {
 		err = p.log.RaiseStart(start)

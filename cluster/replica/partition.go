@@ -106,7 +106,8 @@ type Partition struct {
 	// The topic's settings throttle this replica while it leads, or while it follows.
 	sendsThrottled, fetchesThrottled atomic.Bool
 
-	remote atomic.Pointer[metadata.RemoteLog] // nil unless tiered; stored under mu
+	remote   atomic.Pointer[metadata.RemoteLog] // nil unless tiered; stored under mu
+	backfill *backfill                          // nil until tiering is disabled; guarded by mu
 
 	writeMu sync.Mutex
 	log     *logstore.Log

@@ -50,6 +50,7 @@ func (p *Partition) readRecords(q recordsQuery, remote *remoteWait) (records, er
 			}
 			return p.readRemote(r, q, remote)
 		}
+		result, err = p.readLocal(q) // a backfill may have lowered the local start meanwhile
 	}
 	if err != nil {
 		p.readFailed(err)

@@ -43,8 +43,8 @@ type remoteRange struct {
 func (r remoteRange) empty() bool             { return r.start >= r.end }
 func (r remoteRange) holds(offset int64) bool { return r.start <= offset && offset < r.end }
 
-// remoteRange returns the range, with an error if it is not empty and this node cannot read it. The local start offset only rises, so a
-// search of the local log and then of this range misses nothing.
+// remoteRange returns the range, with an error if it is not empty and this node cannot read it. Except at the end of a backfill, the
+// local start offset only rises, so a search of the local log and then of this range misses nothing.
 func (p *Partition) remoteRange() (remoteRange, error) {
 	r := remoteRange{end: p.log.StartOffset()}
 	r.rec, r.reader = p.remoteLog(), p.node.remoteReader()

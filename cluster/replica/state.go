@@ -63,7 +63,7 @@ func (p *Partition) State(now time.Time) partition.PartitionState {
 		ID: p.id, Leader: p.leader != nil, LeaderEpoch: -1,
 		LogStartOffset: p.logStart(), HighWatermark: p.log.HighWatermark(), LogEndOffset: p.log.EndOffset(),
 		Size: p.log.Size(), Quarantined: p.quarantined, Uncleanable: p.log.Uncleanable(),
-		LocalStart: p.log.StartOffset(), AwaitsRemote: p.restart.String(),
+		LocalStart: p.log.StartOffset(), AwaitsRemote: p.awaitsRemote(),
 	}
 	s.LastStableOffset = min(p.log.LastStableOffset(), s.HighWatermark)
 	s.Damaged, _ = p.log.Damaged()

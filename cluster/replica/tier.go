@@ -23,6 +23,9 @@ type tiering struct {
 	commits   []*remoteCommit     // whose outcome the image does not show yet; one per waiting caller or unsettled partition
 	unsettled map[*Partition]bool // leaders that have to change their remote log themselves; see nextRemoteChange
 	downloads []*Partition        // that need a producer snapshot; each at most once
+
+	backfills   []*Partition // that wait for a worker
+	backfilling int
 }
 
 // errNotTiered is retriable, because a request that meets it raced with the disabling of tiering.
@@ -243,7 +246,8 @@ func (m *Manager) settleRemoteLogs() {
 		if change != nil && !proposed[p.id] {
 			m.proposeRemote(change)
 		}
-		if again {
+		backfills := m.scheduleBackfill(p)
+		if again || backfills {
 			m.watchRemote(p)
 		}
 	}

@@ -190,12 +190,12 @@ func (m *Manager) downloadLoop(ctx context.Context) {
 	}
 }
 
-// downloadNext downloads one snapshot and wakes its replica. It returns false if none is needed.
+// downloadNext downloads one snapshot and wakes its replica, or else runs a backfill. It returns false if neither is needed.
 func (m *Manager) downloadNext(ctx context.Context) bool {
 	m.tier.mu.Lock()
 	if len(m.tier.downloads) == 0 {
 		m.tier.mu.Unlock()
-		return false
+		return m.backfillNext(ctx)
 	}
 	p := m.tier.downloads[0]
 	m.tier.downloads = m.tier.downloads[1:]

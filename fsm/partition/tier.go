@@ -73,18 +73,39 @@ func DeletedBeforeTiering(r *metadata.RemoteLog, start int64, startEpoch int32) 
 // NextDisablingStep returns the change that brings the disabling of tiering closer to its end; ok is false while the leader has to wait.
 //
 // Without the remote log, clients get the leader's local start as the log start offset. If a follower's were higher, an election would
-// delete records that were readable. So the highest local start first becomes the log start, and the remote log goes when every replica,
-// online or not, begins there. Disabling starts a leader epoch, so these reports come from replicas whose local retention has stopped.
+// delete records that were readable. So every replica first copies from the store what another one still has (BackfillStart). Their common
+// start then becomes the log start, and the remote log goes when every replica, online or not, begins there. Disabling starts a leader
+// epoch, so these reports come from replicas whose local retention has stopped.
+//
+// The store cannot supply a replica that starts above the remote end. Retention or a client has deleted those records before the topic was
+// tiered, so that replica's start becomes the log start.
 func (l *Leader) NextDisablingStep(r *metadata.RemoteLog, f Facts) (op metadata.RemoteLogOp, offset int64, ok bool) {
-	lowest, highest := f.StartOffset(), f.StartOffset()
+	lowest, highest := l.LocalStarts(f)
+	allReported := lowest >= 0
+	if highest > r.Start {
+		settled := lowest == highest || highest > r.End
+		return metadata.OpLogStart, highest, allReported && settled && highest <= l.hw
+	}
+	return metadata.OpDisable, r.Start, lowest >= r.Start
+}
+
+// LocalStarts returns the range of the replicas' local log start offsets. lowest is -1 until all have reported theirs.
+func (l *Leader) LocalStarts(f Facts) (lowest, highest int64) {
+	lowest, highest = f.StartOffset(), f.StartOffset()
 	for i := range l.match {
 		if m := &l.match[i]; m.id != l.me {
 			lowest, highest = min(lowest, m.logStart), max(highest, m.logStart)
 		}
 	}
-	allReported := lowest >= 0
-	if highest > r.Start {
-		return metadata.OpLogStart, highest, allReported && highest <= l.hw
+	return lowest, highest
+}
+
+// BackfillStart returns the offset from which a replica has to copy records from the store, before tiering is disabled. For a leader,
+// peerStart is the lowest local start of all replicas; for a follower, that of its leader. It is -1 if unknown. r may be nil.
+func BackfillStart(r *metadata.RemoteLog, peerStart int64, f Facts) (start int64, needed bool) {
+	if r == nil || !r.Disabling || peerStart < 0 {
+		return 0, false
 	}
-	return metadata.OpDisable, r.Start, lowest >= r.Start
+	start = max(peerStart, r.Start)
+	return start, start < f.StartOffset() && f.StartOffset() <= r.End
 }

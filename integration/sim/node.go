@@ -211,6 +211,7 @@ func (n *node) newSteps(dir *logstore.Dir) (*replica.Steps, error) {
 		FollowerReads: n.w.Profile.followerReads && !n.leaderReadsOnly, FetchBatches: n.fetchBatches}
 	if n.w.Profile.tiered {
 		opt.RemoteSnapshot = n.w.remoteSnapshot
+		opt.RemoteBatches = n.w.remoteBatches
 	}
 	if n.w.streams {
 		opt.PieceBytes = streamPieceBytes

@@ -186,13 +186,15 @@ func TestS185_UploadLosesToDeleteRecords(t *testing.T) {
 	})
 }
 
-func TestS186_DisablingTakesHighestLocalStart(t *testing.T) {
+func TestS186_DisablingKeepsWhatAnyReplicaHas(t *testing.T) {
 	byRule(t, tieredSetup, func(t *testing.T, w *World) {
 		committed(t, w, 3)
 		first := uploads(t, w, A, B, C)
-		retains(w, C)
+		retains(w, A, B, C)
 		committed(t, w, 4)
-		uploads(t, w, A, B, C)
+		second := uploads(t, w, A, B, C)
+		retains(w, A, C)
+		require.Equal(t, []int64{second, first, second}, []int64{w.log(A).StartOffset(), w.log(B).StartOffset(), w.log(C).StartOffset()})
 		w.kill(C)
 		w.out(C)
 		require.NoError(t, w.alter(metadata.TopicConfigChange{Set: tieringConfigs(false)}))
@@ -200,6 +202,7 @@ func TestS186_DisablingTakesHighestLocalStart(t *testing.T) {
 		retains(w, A, B)
 		require.NotNil(t, w.remote(), "the start of C is unknown")
 		w.boot(C)
+		catchUp(w)
 		catchUp(w)
 		require.Nil(t, w.remote())
 		require.Len(t, w.image().TierTombstones(), 1)

@@ -10,6 +10,7 @@ import (
 
 	"cordwood/cluster/replica"
 	"cordwood/fsm/metadata"
+	"cordwood/logstore"
 	"cordwood/logstore/record"
 )
 
@@ -54,6 +55,7 @@ type tier struct {
 type object struct {
 	base     int64
 	entries  []entry
+	batches  [][]byte // the one that holds each offset
 	snapshot []byte
 }
 
@@ -65,7 +67,7 @@ func tieringProfile() Profile {
 			toggleTiered: 10, RaiseStart: 10, Move: 8, Cancel: 1, Lag: 6, Election: 4, Fence: 6, Kill: 5, Power: 5, Stop: 1, Fail: 2}),
 		Expect: []string{"uploaded", "objects deleted", "deleted locally", "snapshot read", "store down", "leader restarts",
 			"remote change rejected", "log start moves the remote end", "tiering enabled",
-			"tiering disabled", "transaction uploaded", "move finished", "records given up", "acked idempotent"}}
+			"tiering disabled", "copied back", "transaction uploaded", "move finished", "records given up", "acked idempotent"}}
 }
 
 // beginTier lets the nodes report their store, and returns the configs of the new topic.
@@ -228,6 +230,11 @@ func (w *World) readObject(from replica.TieredLeader) *object {
 		o := &object{base: base, snapshot: snapshot}
 		for offset := base; offset < end; offset++ {
 			o.entries = append(o.entries, w.at(from.Log, offset))
+			batch, err := from.Log.Supply(logstore.BatchQuery{From: offset, End: offset + 1, Epoch: from.Log.EpochAt(offset)})
+			if err != nil {
+				return nil
+			}
+			o.batches = append(o.batches, batch)
 		}
 		return o
 	}
@@ -265,6 +272,20 @@ func (w *World) remoteSnapshot(_ context.Context, _ record.PartitionID, remote *
 	}
 	w.count("snapshot read")
 	return o.snapshot, nil
+}
+
+// remoteBatches is replica.Options.RemoteBatches.
+func (w *World) remoteBatches(_ context.Context, _ record.PartitionID, remote *metadata.RemoteLog, offset int64) ([]byte, error) {
+	if w.tier.down && !w.healing {
+		return nil, errStoreDown
+	}
+	for _, key := range w.tier.manifests[remote.Key] {
+		if o := w.tier.objects[key]; o != nil && o.base <= offset && offset < o.end() {
+			w.count("copied back")
+			return o.batches[offset-o.base], nil
+		}
+	}
+	return nil, fmt.Errorf("offset %d was deleted", offset)
 }
 
 func (n *node) download() {
