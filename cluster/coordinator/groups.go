@@ -81,8 +81,16 @@ func (m *groupMachine) Classify(req *group.RequestContext) shard.Class {
 	switch r := req.Request.(type) {
 	case *kmsg.OffsetCommitRequest:
 		return shard.Class{Batchable: req.ImportEpoch == metadata.NoImport} // an importer's commit must see all earlier ones
-	case *kmsg.OffsetFetchRequest, *kmsg.DescribeShareGroupOffsetsRequest: // a stale offset repeats records, and a missing one may skip some
-		return shard.Class{NeedsLease: true}
+	case *kmsg.OffsetFetchRequest: // a stale offset repeats records, and a missing one may skip some
+		return shard.Class{NeedsLease: true, ReadsKey: sole(r.Groups).Group}
+	case *kmsg.DescribeShareGroupOffsetsRequest:
+		return shard.Class{NeedsLease: true, ReadsKey: sole(r.Groups).GroupID}
+	case *kmsg.DescribeGroupsRequest:
+		return shard.Class{ReadsKey: sole(r.Groups)}
+	case *kmsg.ConsumerGroupDescribeRequest:
+		return shard.Class{ReadsKey: sole(r.Groups)}
+	case *kmsg.ShareGroupDescribeRequest:
+		return shard.Class{ReadsKey: sole(r.GroupIDs)}
 	case *kmsg.DeleteGroupsRequest, *kmsg.OffsetDeleteRequest: // finding nothing to delete is a read
 		return shard.Class{NeedsLease: true, Mutates: true}
 	case *kmsg.AlterShareGroupOffsetsRequest, *kmsg.DeleteShareGroupOffsetsRequest:
@@ -107,6 +115,14 @@ func (m *groupMachine) Classify(req *group.RequestContext) shard.Class {
 		return class
 	}
 	return shard.Class{}
+}
+
+// sole returns the element of a list of one, and otherwise the zero value.
+func sole[T any](list []T) (element T) {
+	if len(list) == 1 {
+		return list[0]
+	}
+	return element
 }
 
 // Handle implements shard.Machine. It draws the random member ids that the pure state machine cannot.
@@ -205,6 +221,9 @@ func (m *groupMachine) TakeEffects() shard.Effects {
 	m.atomic = false
 	for i, r := range taken.Records {
 		effects.Records[i] = record.NewRecord{Key: r.Key, Value: r.Value}
+		if name := r.Group(); i == 0 || name != effects.Keys[len(effects.Keys)-1] {
+			effects.Keys = append(effects.Keys, name)
+		}
 	}
 	if records := taken.Records; len(records) > 0 {
 		effects.Apply = func() { m.groups.Apply(records) }

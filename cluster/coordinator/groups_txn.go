@@ -104,6 +104,7 @@ func (r *txnCommitRequest) batch(records []record.NewRecord) []byte {
 func (m *groupMachine) handleMarker(id shard.CallID, r *markerRequest) *shard.Effects {
 	var appended bool
 	return &shard.Effects{
+		Keys: m.groups.GroupsInTransaction(r.marker.ProducerID),
 		Append: func(ctx context.Context, leaderEpoch int32, committed func(error)) error {
 			appended, r.err = r.write(ctx, leaderEpoch, committed)
 			return r.err

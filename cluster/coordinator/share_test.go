@@ -85,3 +85,28 @@ func TestFailedShareWriteLeavesNoTrace(t *testing.T) {
 	b.step()
 	require.EqualValues(t, record.NoOffset, b.readShare(w.ID).StartOffset)
 }
+
+func TestUncommittedWriteDelaysOnlyReadsOfItsOwnGroup(t *testing.T) {
+	b, w := newShareFixture(t)
+	b.post(commitOf(5))
+	b.step()
+	b.log.set(func() { b.log.stalled = true })
+	b.postShareWrite(w, 1)
+	other := commitOf(9)
+	other.Group = "other"
+	b.post(other)
+	waiting := []*request{
+		b.post(&kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{{GroupID: "workers"}}}),
+		b.post(&kmsg.OffsetFetchRequest{Version: 9, Groups: []kmsg.OffsetFetchRequestGroup{{Group: "other"}}}),
+	}
+	describe := b.post(&kmsg.DescribeGroupsRequest{Groups: []string{"g"}})
+	require.Equal(t, []int64{5}, b.offsets("g"))
+	require.Len(t, describe.responses, 1)
+	for _, r := range waiting {
+		require.Empty(t, r.responses)
+	}
+	b.log.commit(nil)
+	for _, r := range waiting {
+		require.Len(t, r.responses, 1)
+	}
+}

@@ -41,7 +41,7 @@ func (s *Shard) storeOffsets(req *kmsg.OffsetCommitRequest, importEpoch int32) *
 				c.metadata = strings.Clone(*p.Metadata)
 			}
 			c.markImported(importEpoch)
-			if len(c.metadata) > s.opt.MaxMetadata {
+			if len(c.metadata) > s.maxMetadata(importEpoch) {
 				one.ErrorCode = kerr.OffsetMetadataTooLarge.Code
 			} else if err := s.checkImported(req.Group, t.Topic, c); err != nil {
 				one.ErrorCode = err.Code

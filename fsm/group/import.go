@@ -2,6 +2,7 @@ package group
 
 import (
 	"encoding/binary"
+	"math"
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -73,4 +74,12 @@ func readImportEpoch(v *kmsg.OffsetCommitValue) (importEpoch int32) {
 		}
 	})
 	return importEpoch
+}
+
+// maxMetadata returns the limit of an offset's metadata. The source of an import may have had any limit, so only the protocol's applies.
+func (s *Shard) maxMetadata(importEpoch int32) int {
+	if importEpoch == metadata.NoImport {
+		return s.opt.MaxMetadata
+	}
+	return math.MaxInt16
 }

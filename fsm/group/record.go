@@ -8,6 +8,7 @@ import (
 	"strings"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/logstore/record"
@@ -31,6 +32,16 @@ type Record struct {
 
 // OfMembers reports whether a record holds group metadata rather than an offset.
 func (r *Record) OfMembers() bool { return r.topic == "" }
+
+// Group returns the group that one of the shard's own records belongs to; empty if it belongs to none.
+func (r *Record) Group() string {
+	if r.group != "" {
+		return r.group
+	}
+	key := kbin.Reader{Src: r.Key}
+	key.Int16() // the kind
+	return key.String()
+}
 
 // Versions of the records, as Kafka 4.4 writes them. The version of a key is also its kind.
 const (

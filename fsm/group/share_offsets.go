@@ -21,7 +21,9 @@ func (s *Shard) describeShareOffsets(q *RequestContext, req *kmsg.DescribeShareG
 	if topics == nil {
 		topics = s.sharedTopics(requested.GroupID)
 	}
-	shares := s.sharePartitions(requested.GroupID)
+	shares := s.withAddedPartitions(s.sharePartitions(requested.GroupID))
+	_, withSettled := settledField(&requested.UnknownTags)
+	described := map[*sharePartition]bool{} // a request that repeats a partition must not multiply its ranges
 	result := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: requested.GroupID}
 	for _, t := range topics {
 		x := kmsg.DescribeShareGroupOffsetsResponseGroupTopic{Topic: t.Topic}
@@ -32,6 +34,10 @@ func (s *Shard) describeShareOffsets(q *RequestContext, req *kmsg.DescribeShareG
 			one := kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{Partition: n, StartOffset: record.NoOffset}
 			if p := shares[record.PartitionID{Topic: x.TopicID, Partition: n}]; p != nil {
 				one.StartOffset, one.LeaderEpoch, one.Lag = p.StartOffset, p.leaderEpoch, p.finished()
+				if withSettled && !described[p] {
+					described[p] = true
+					one.UnknownTags.Set(TagShareSettled, encodeSettled(p.Ranges))
+				}
 			}
 			x.Partitions = append(x.Partitions, one)
 		}

@@ -123,6 +123,29 @@ func (s *Shard) newSharePartition(shares map[record.PartitionID]*sharePartition,
 	return p
 }
 
+// withAddedPartitions returns shares, and the start that newSharePartition will give to the partitions that were added and not read yet.
+// Their records already wait for the group, so its lag, backups and mirrors must cover them.
+func (s *Shard) withAddedPartitions(shares map[record.PartitionID]*sharePartition) map[record.PartitionID]*sharePartition {
+	lastMoved := map[record.TopicID]int64{}
+	for id, p := range shares {
+		lastMoved[id.Topic] = max(lastMoved[id.Topic], p.moved)
+	}
+	all := maps.Clone(shares)
+	for topic, moved := range lastMoved {
+		t := s.now.Image.TopicByID(topic)
+		if t == nil {
+			continue
+		}
+		for n := s.initialPartitions(shares, topic); int(n) < len(t.Partitions); n++ {
+			id := record.PartitionID{Topic: topic, Partition: n}
+			if all[id] == nil {
+				all[id] = &sharePartition{ShareSnapshot: ShareSnapshot{StartOffset: 0}, moved: moved}
+			}
+		}
+	}
+	return all
+}
+
 // initialPartitions returns the value of that field for new state in a topic, which must exist.
 func (s *Shard) initialPartitions(shares map[record.PartitionID]*sharePartition, topic record.TopicID) int32 {
 	count := int32(len(s.now.Image.TopicByID(topic).Partitions))
@@ -182,8 +205,9 @@ func comparePartitions(a, b record.PartitionID) int {
 
 // sharePositions returns the start offsets of a share group in topics that exist, by topic name and partition.
 func (s *Shard) sharePositions(c *consumerGroup) (positions []Position) {
-	for _, id := range slices.SortedFunc(maps.Keys(c.shares), comparePartitions) {
-		p, t := c.shares[id], s.now.Image.TopicByID(id.Topic)
+	shares := s.withAddedPartitions(c.shares)
+	for _, id := range slices.SortedFunc(maps.Keys(shares), comparePartitions) {
+		p, t := shares[id], s.now.Image.TopicByID(id.Topic)
 		if t == nil {
 			continue
 		}

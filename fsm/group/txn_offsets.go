@@ -129,3 +129,12 @@ func (s *Shard) tombstonePendingIf(g *Group, deleted func(c *committed) bool) {
 		}
 	}
 }
+
+// GroupsInTransaction returns the groups in which a producer has pending offsets, sorted.
+func (s *Shard) GroupsInTransaction(producerID int64) (groups []string) {
+	for id := range s.txns.byProducer[producerID] {
+		groups = append(groups, id.group)
+	}
+	slices.Sort(groups)
+	return slices.Compact(groups)
+}

@@ -71,7 +71,8 @@ const (
 	TagReplicaTiers uint32 = 10161
 
 	TagShareDelivery uint32 = 10170
-	TagShareState           = group.TagShareState // 10175
+	TagShareState           = group.TagShareState   // 10175
+	TagShareSettled         = group.TagShareSettled // 10176
 
 	TagDamage           uint32 = 10180
 	TagReplicaIntegrity uint32 = 10181
@@ -239,6 +240,8 @@ var fields = []privateField{
 	{TagShareState, "WriteShareGroupState", "request", "partition",
 		"between nodes: fencing token int64, sequence number int64, then the loss epoch and leader epochs as in a read. Kafka's fields " +
 			"hold the whole state, not a change"},
+	{TagShareSettled, "DescribeShareGroupOffsets", "both", "group, partition",
+		"request: empty; response: first and last offset, int64 each, of every range above the start offset that will not be delivered again"},
 
 	{TagDamage, "AlterPartitionReassignments, ListPartitionReassignments", "both", "",
 		"request, JSON: scrub this node's replicas, or give up damaged offsets of a partition that it leads; when listing, the id of a scrub; " +

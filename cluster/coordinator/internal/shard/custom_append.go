@@ -29,7 +29,7 @@ func (s *Shard[R, M]) writeCustom(ctx context.Context, effects *Effects) error {
 		if effects.Apply != nil {
 			effects.Apply()
 		}
-		s.batch.writes = responses
+		s.batch.writes, s.batch.keys = responses, effects.Keys
 		return s.flush(ctx)
 	}
 	s.rejectAll(responses, clientError(err))

@@ -9,6 +9,8 @@
 // request only read, so a client never sees state that a failover could undo. Work outside the shard, such as writing transaction
 // markers, waits for the same commit and reports back through Shard.Notify (actions.go).
 //
+// A read of one key is exempt while all writes of that key are committed (keys.go).
+//
 // # Atomicity
 //
 // Several requests may share a record batch, but the records of one request are split only if they exceed the segment size and the machine

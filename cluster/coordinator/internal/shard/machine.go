@@ -59,12 +59,17 @@ type Class struct {
 	ExtendsSession bool
 	// SurvivesCancel requests are handled even if the client has disconnected.
 	SurvivesCancel bool
+	// ReadsKey, if not empty, is the only part of the state that the response depends on. It then waits only if an uncommitted write has
+	// that key among its Effects.Keys. It cannot be combined with Batchable.
+	ReadsKey string
 }
 
 // Effects is one write and the responses that depend on it.
 type Effects struct {
 	// Records are appended atomically. The runtime sets their timestamps.
 	Records []record.NewRecord
+	// Keys name the parts of the state that the write changes. Only a machine that uses Class.ReadsKey needs them.
+	Keys []string
 	// Splittable allows several batches if Records exceed the segment size; a failover may then keep only a prefix. Otherwise the requests
 	// of such a write fail with RECORD_LIST_TOO_LARGE.
 	Splittable bool

@@ -54,7 +54,8 @@ type Shard[R any, M Machine[R]] struct {
 	inFlight      map[CallID]*call[R] // dequeued, and without a response from the machine
 	awaitingLease []*call[R]          // oldest first
 	batch         batch[R]
-	loadFailures  int // consecutive
+	keyedWrites   []keyedWrite // oldest first; some may be committed
+	loadFailures  int          // consecutive
 	unwritable    bool
 }
 

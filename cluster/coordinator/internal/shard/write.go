@@ -39,6 +39,7 @@ type batch[R any] struct {
 	records []record.NewRecord
 	size    int64 // of records
 	limit   int64 // for the records of one append; size exceeds it only if the batch is a single splittable write
+	keys    []string
 	apply   []func()
 	actions []func()      // to run after the commit
 	writes  []response[R] // of effects with records
@@ -81,6 +82,7 @@ func (s *Shard[R, M]) collect(ctx context.Context, mutated bool) error {
 		return nil
 	}
 	b.records, b.writes = append(b.records, effects.Records...), append(b.writes, responses...)
+	b.keys = append(b.keys, effects.Keys...)
 	b.size += size
 	b.addAction(effects.Committed)
 	b.mutated = b.mutated || mutated
@@ -96,6 +98,8 @@ func (s *Shard[R, M]) collectReads(responses []response[R]) {
 			s.mu.Lock()
 			s.responses.holdForNextCommit(r, s.cfg.Now().Add(s.cfg.Timeout))
 			s.mu.Unlock()
+		} else if s.keyIsCommitted(r.call.class.ReadsKey) {
+			r.call.respond(r.body)
 		} else {
 			s.batch.reads = append(s.batch.reads, r)
 		}
@@ -125,8 +129,9 @@ func (s *Shard[R, M]) flush(ctx context.Context) error {
 			s.rejectAll(b.reads, clientError(err))
 			return err
 		}
-		b.writes, b.actions = nil, nil
+		b.writes, b.actions, b.keys = nil, nil, nil
 	}
+	s.trackKeys(b.keys)
 	s.holdActions(b.actions)
 	if len(b.writes)+len(b.reads) == 0 {
 		return nil
