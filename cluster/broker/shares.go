@@ -7,16 +7,21 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/cluster/internal/share"
+	"cordwood/transport/api"
 )
 
 // openShares makes the partition leaders' side of share groups. It calls the handlers only once the node has joined.
 func (b *Broker) openShares() {
+	var mayRead func(principal, host, topic string) bool
+	if api.AccessMode(b.cfg.Access.Mode) == api.AccessEnforce {
+		mayRead = func(principal, host, topic string) bool { return b.handlers.MayRead(principal, host, topic) }
+	}
 	b.shares = share.New(share.Options{
 		NodeID: b.cfg.Node.ID, Image: b.controller.Image, Replicas: b.replicas, Wall: b.wall, Send: b.sendDeadLetters,
 		Coordinator: func(ctx context.Context, group string, req kmsg.Request) (kmsg.Response, error) {
 			return b.handlers.CallShareCoordinator(ctx, group, req)
 		},
-		Registerer: b.registry, Logger: b.log.With("component", "shares"),
+		MayRead: mayRead, Registerer: b.registry, Logger: b.log.With("component", "shares"),
 	})
 }
 

@@ -37,6 +37,10 @@ const (
 	SettingShareMaxSize     = "group.share.max.size"
 )
 
+// DeadLetterAuthorKey is stored among a group's configs, but clients can neither see nor set it. It has the host, a space and the principal
+// of whoever last chose the dead-letter topic or turned on copies.
+const DeadLetterAuthorKey = "errors.deadletterqueue.author"
+
 // SettingDeadLetterEnable is the topic config that makes a topic a dead-letter topic.
 const SettingDeadLetterEnable = "errors.deadletterqueue.group.enable"
 
@@ -162,6 +166,8 @@ type ShareSettings struct {
 
 	DeadLetterTopic string // empty: none
 	DeadLetterCopy  bool
+	// The principal and host whose ACLs limit the copies; empty if they were configured without ACLs, or by an earlier release.
+	DeadLetterAuthor, DeadLetterAuthorHost string
 }
 
 // ShareSettings returns the configs of a share group, whether it exists or not.
@@ -194,6 +200,7 @@ func (i *Image) ShareSettingsOf(configs map[string]string) ShareSettings {
 	if interval := configured(SettingShareAssignment); interval != "" {
 		s.AssignmentInterval = max(millis(interval), 1)
 	}
+	s.DeadLetterAuthorHost, s.DeadLetterAuthor, _ = strings.Cut(configs[DeadLetterAuthorKey], " ")
 	s.Reset, s.ResetAge, _ = parseShareReset(value(SettingShareReset)) // validated when it was set
 	return s
 }

@@ -1,6 +1,7 @@
 package share
 
 import (
+	"cmp"
 	"fmt"
 	"slices"
 	"time"
@@ -40,63 +41,91 @@ func CheckAcknowledgements(acks []Acknowledgement, renews bool) error {
 	return nil
 }
 
-// Acknowledge applies all of a member's acknowledgements or, with an error, none. They must have passed CheckAcknowledgements.
-// Success may be reported only once Committed(sequence) is true.
+// Acknowledge applies a member's acknowledgements, which must have passed CheckAcknowledgements. Success may be reported only once
+// Committed(sequence) is true.
+//
+// Clients acknowledge many records in one request, and get one result. If the member has lost some of the locks, the others are still
+// applied, so that their work is not repeated, and the result is ErrRecordState. Kafka reports success if the lost ones are below the start
+// offset, and so confirms a reject without a dead letter, or the renewal of a lock that is gone. Invalid requests change nothing.
 func (p *Partition) Acknowledge(now time.Time, member string, acks []Acknowledgement) (sequence int64, err error) {
 	p.Tick(now)
 	for i, a := range acks {
 		if i > 0 && a.First == acks[i-1].Last {
 			return 0, fmt.Errorf("%w: offset %d is acknowledged twice", ErrRecordState, a.First)
 		}
-		if err := p.checkLocks(member, a); err != nil {
+		if err := p.checkAcknowledgement(a); err != nil {
 			return 0, err
 		}
 	}
+	if p.expiredMember == member {
+		p.expiredMember = ""
+	}
+	var late error
 	for _, a := range acks {
-		for first := a.First; first <= a.Last; {
-			kind, end := a.run(first)
-			ranges := p.isolate(first, end)
-			for i := range ranges {
-				p.acknowledge(now, &ranges[i], kind)
-			}
-			first = end
-		}
+		late = cmp.Or(late, p.checkLocks(member, a))
+		p.acknowledgeHeld(now, member, a)
 	}
 	p.normalize()
-	return p.sequence, nil
+	return p.sequence, late
 }
 
-// checkLocks checks that member holds the offsets of a. Kafka ignores those below the start offset, and so confirms a late acknowledgement
-// that has no effect: a reject without a dead letter, or the renewal of a lock that is gone.
-func (p *Partition) checkLocks(member string, a Acknowledgement) error {
+// checkAcknowledgement rejects what no expired lock explains.
+func (p *Partition) checkAcknowledgement(a Acknowledgement) error {
 	switch {
-	case a.First < p.start:
-		return fmt.Errorf("%w: offset %d is already finished; the member's lock may have expired", ErrRecordState, a.First)
 	case len(p.ranges) == 0:
-		return fmt.Errorf("%w: no record is acquired", ErrRecordState)
+		return fmt.Errorf("%w: no record is acquired; the member's locks may have expired", ErrRecordState)
+	case a.Last >= p.end() && a.First < p.start:
+		return errNotHeld(a.First)
 	case a.Last >= p.end():
 		return fmt.Errorf("%w: offset %d has not been delivered by this leader", ErrInvalidRequest, a.Last)
 	case !p.settings.RenewEnabled && slices.Contains(a.Types, Renew):
 		return fmt.Errorf("%w: the group's share.renew.acknowledge.enable is false", ErrRecordState)
 	}
+	return nil
+}
+
+// checkLocks checks that member holds the offsets of a.
+func (p *Partition) checkLocks(member string, a Acknowledgement) error {
+	if a.First < p.start {
+		return errNotHeld(a.First)
+	}
 	for _, r := range p.ranges[p.search(a.First):] {
 		if r.first > a.Last {
 			break
 		}
-		if r.state != acquired || r.member != member {
-			return fmt.Errorf("%w: the member does not hold offset %d; its lock may have expired", ErrRecordState, max(r.first, a.First))
+		if !r.heldBy(member) {
+			return errNotHeld(max(r.first, a.First))
 		}
 	}
 	return nil
 }
 
-// run returns the type of the offset first, and the end of the consecutive offsets that have it.
-func (a Acknowledgement) run(first int64) (kind int8, end int64) {
+func errNotHeld(offset int64) error {
+	return fmt.Errorf("%w: the member does not hold offset %d; its lock may have expired", ErrRecordState, offset)
+}
+
+// acknowledgeHeld applies a to the offsets that member holds. It splits no other range, so the locks bound its cost.
+func (p *Partition) acknowledgeHeld(now time.Time, member string, a Acknowledgement) {
+	for i := p.search(a.First); i < len(p.ranges) && p.ranges[i].first <= a.Last; i++ {
+		r := p.ranges[i]
+		if !r.heldBy(member) {
+			continue
+		}
+		first := max(r.first, a.First)
+		kind, end := a.run(first, min(r.end, a.Last+1))
+		i = p.split(first)
+		p.split(end)
+		p.acknowledge(now, &p.ranges[i], kind)
+	}
+}
+
+// run returns the type of the offset first, and the end of the consecutive offsets below limit that have it.
+func (a Acknowledgement) run(first, limit int64) (kind int8, end int64) {
 	if len(a.Types) == 1 {
-		return a.Types[0], a.Last + 1
+		return a.Types[0], limit
 	}
 	kind, end = a.Types[first-a.First], first+1
-	for end <= a.Last && a.Types[end-a.First] == kind {
+	for end < limit && a.Types[end-a.First] == kind {
 		end++
 	}
 	return kind, end

@@ -12,6 +12,7 @@ func (p *Partition) Tick(now time.Time) {
 		case now.Before(r.deadline):
 		case r.state == acquired:
 			p.counts.Expired += r.len()
+			p.expiredMember = r.member
 			p.retry(now, r)
 		case r.state == backingOff:
 			r.status = status{state: available, deliveries: r.deliveries}
@@ -20,10 +21,13 @@ func (p *Partition) Tick(now time.Time) {
 	p.normalize()
 }
 
+// ExpiredMember returns the member whose lock has expired last, unless it has acknowledged since.
+func (p *Partition) ExpiredMember() string { return p.expiredMember }
+
 // ReleaseMember releases the records of a member whose session has ended.
 func (p *Partition) ReleaseMember(now time.Time, member string) {
 	for i := range p.ranges {
-		if r := &p.ranges[i]; r.state == acquired && r.member == member {
+		if r := &p.ranges[i]; r.heldBy(member) {
 			p.counts.Released += r.len()
 			p.retry(now, r)
 		}

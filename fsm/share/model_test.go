@@ -143,13 +143,16 @@ func (m *model) acknowledge() {
 	for i := range types {
 		types[i] = []int8{Accept, Accept, Accept, Release, Release, Reject, Renew, Gap}[m.rnd.IntN(8)]
 	}
-	valid := true
+	valid, delivered := true, int64(last) < m.p.end()
 	for _, r := range m.records[first : last+1] {
 		valid = valid && r.member == member
 	}
 	_, err := m.p.Acknowledge(m.now, member, []Acknowledgement{{int64(first), int64(last), types}})
 	require.Equal(m.t, valid, err == nil, "%s acknowledges %d to %d: %v", member, first, last, err)
-	for offset := first; valid && offset <= last; offset++ {
+	for offset := first; delivered && offset <= last; offset++ {
+		if m.records[offset].member != member {
+			continue
+		}
 		switch r := &m.records[offset]; types[(offset-first)%len(types)] {
 		case Release:
 			m.fail(r)

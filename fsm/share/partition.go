@@ -40,6 +40,8 @@ func (r *offsetRange) len() int64 { return r.end - r.first }
 // undelivered reports whether the records wait for a delivery.
 func (r *offsetRange) undelivered() bool { return r.state == available || r.state == backingOff }
 
+func (r *offsetRange) heldBy(member string) bool { return r.state == acquired && r.member == member }
+
 func (r *offsetRange) archiving() bool { return r.state == rejected || r.state == exhausted }
 
 // Partition is one share-partition.
@@ -63,7 +65,8 @@ type Partition struct {
 	// confirmed.
 	sequence, loadSequence, committed int64
 
-	counts Counts
+	counts        Counts
+	expiredMember string // see ExpiredMember
 }
 
 // Counts are numbers of offsets, by what happened to them.

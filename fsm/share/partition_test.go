@@ -82,7 +82,7 @@ func TestBadAcknowledgementsChangeNothing(t *testing.T) {
 		{"renewal without the flag", []Acknowledgement{ack(6, 6, Renew)}, ErrInvalidRequest},
 		{"all offsets", []Acknowledgement{ack(math.MinInt64, math.MaxInt64, Accept)}, ErrRecordState},
 		{"not delivered", []Acknowledgement{ack(1, 1, Accept), ack(20, 20, Accept)}, ErrInvalidRequest},
-		{"another member's", []Acknowledgement{ack(1, 1, Accept), ack(9, 10, Accept)}, ErrRecordState},
+		{"another member's", []Acknowledgement{ack(10, 11, Accept)}, ErrRecordState},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {
@@ -234,4 +234,21 @@ func TestLateAcknowledgementFailsAfterTheStartOffsetHasPassed(t *testing.T) {
 		_, err := p.Acknowledge(late, "slow", []Acknowledgement{ack(0, 1, kind)})
 		require.ErrorIs(t, err, ErrRecordState, "type %d", kind)
 	}
+}
+
+func TestTimelyPartOfALateAcknowledgementIsApplied(t *testing.T) {
+	p, log := newTestPartition(t, defaultSettings()), batchesOf(10)
+	fetch(p, t0, claim("slow"), log)
+	mustAck(t, p, t0.Add(20*time.Second), "slow", ack(1, 4, Renew), ack(6, 9, Renew))
+	late := t0.Add(40 * time.Second)
+	p.Tick(late)
+	require.Equal(t, "0-0x2 5-5x2", format(fetch(p, late, claim("other"), log)))
+	mustAck(t, p, late, "other", ack(0, 0, Accept))
+	require.Equal(t, "slow", p.ExpiredMember())
+
+	_, err := p.Acknowledge(late, "slow", []Acknowledgement{ack(0, 9, Accept)})
+	require.ErrorIs(t, err, ErrRecordState)
+	require.Empty(t, p.ExpiredMember())
+	mustAck(t, p, late, "other", ack(5, 5, Accept))
+	require.Equal(t, Status{StartOffset: 10}, p.Status())
 }

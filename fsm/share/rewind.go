@@ -62,3 +62,18 @@ func (p *Partition) rewind(offset int64) {
 	p.start = min(p.start, offset)
 	p.sequence++
 }
+
+// LeaderEpochs describes the log of a leader for Continue. An error is one of log.
+func LeaderEpochs(log Log, current int32) ([]group.ShareEpochEnd, error) {
+	logStart, err := log.StartOffset()
+	if err != nil {
+		return nil, err
+	}
+	return recentEpochs(log, current, logStart)
+}
+
+// Continue moves p, with its locks, into a later leader epoch of the same leader. No data may have been lost since Load, and Current must
+// have confirmed in that epoch that no other leader has read the state. epochs is the result of LeaderEpochs.
+func (p *Partition) Continue(epochs []group.ShareEpochEnd) {
+	p.write.LeaderEpoch, p.write.Epochs = epochs[0].Epoch, epochs
+}

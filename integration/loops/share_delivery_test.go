@@ -275,9 +275,7 @@ func TestShareDeliveryOnOneNode(t *testing.T) {
 		s.must(0, 2, kgo.AckReject)
 		s.client.Close()
 		q.c.CreateTopic("dlq.late", 1, "errors.deadletterqueue.group.enable=true", "max.message.bytes=2000")
-		awaitDeadLetters(t, q.c, "dlq.late", "0:a", "2:c")
-		q.c.AlterConfig("dlq.late", "max.message.bytes", "100000")
-		awaitDeadLetters(t, q.c, "dlq.late", "0:a", "2:c", "1:"+large)
+		awaitDeadLetters(t, q.c, "dlq.late", "0:a", "1:"+large, "2:c") // it fits once it is compressed
 	})
 	e2e.AwaitEqual(t, 0.0, func() float64 { return cluster.MetricSum("cordwood_share_sessions") })
 }

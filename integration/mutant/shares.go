@@ -20,7 +20,7 @@ var Shares = []Mutant{
 
 	// When an acknowledgement is confirmed.
 	{"shareConfirmsEarly", "an acknowledgement is confirmed before it is committed", []Edit{
-		{share, `p.normalize() return p.sequence, nil`, `p.normalize(); return p.committed, nil`},
+		{share, `p.normalize() return p.sequence, late`, `p.normalize(); return p.committed, late`},
 	}},
 	{"shareConfirmsLater", "a write confirms the acknowledgements that came after its snapshot", []Edit{
 		{share, `p.committed = max(p.committed, sequence)`, `p.committed = p.sequence`},

@@ -26,6 +26,7 @@ type shareNode struct {
 	p            *share.Partition // nil if there is none
 	stateEpoch   int32
 	locks        map[int64]time.Time // by offset, as the members were told
+	holders      map[int64]string    // of those locks
 	unconfirmed  []unconfirmedAck
 	checkedBelow int64
 }
@@ -131,6 +132,7 @@ func (n *shareNode) load(stored group.ShareReadResult) {
 		w.fail("failed to load: %v", err)
 	}
 	n.p, n.stateEpoch, n.locks, n.checkedBelow = p, stored.StateEpoch, map[int64]time.Time{}, 0
+	n.holders = map[int64]string{}
 	start := p.Write().StartOffset
 	w.note("node %d loads %v and starts at %d", n.id, stored, start)
 	if start < stored.StartOffset {
@@ -190,6 +192,7 @@ func (n *shareNode) fetch() {
 		h := holding{node: n, p: n.p, member: claim.Member, first: a.First}
 		for offset := a.First; offset < a.End; offset++ {
 			n.checkDelivery(offset, a.Deliveries)
+			n.holders[offset] = claim.Member
 			h.records = append(h.records, n.log[offset].id)
 		}
 		w.holdings = append(w.holdings, h)
@@ -242,11 +245,15 @@ func (h holding) send(types []int8) {
 	w.note("%s sends %v from offset %d to node %d", h.member, types, h.first, n.id)
 	acks := []share.Acknowledgement{{First: h.first, Last: h.first + int64(len(types)) - 1, Types: types}}
 	sequence, err := n.p.Acknowledge(w.now, h.member, acks)
-	if err != nil {
-		return
-	}
 	for i, kind := range types {
 		offset, id := h.first+int64(i), h.records[i]
+		held := n.holders[offset] == h.member && w.now.Before(n.locks[offset])
+		if !held && err == nil {
+			w.fail("the late acknowledgement of offset %d succeeds", offset)
+		}
+		if !held {
+			continue
+		}
 		delete(n.locks, offset)
 		switch kind {
 		case share.Accept:

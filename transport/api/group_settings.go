@@ -48,8 +48,12 @@ func (h *Handlers) planGroupAlteration(
 		}
 		return value, err
 	})
-	if err != nil || len(change.Set)+len(change.Remove) == 0 {
+	if err != nil {
 		return change, err
+	}
+	h.recordDeadLetterAuthor(r, img, a, &change)
+	if len(change.Set)+len(change.Remove) == 0 {
+		return change, nil
 	}
 	altered := metadata.Altered(present, change.Set, change.Remove)
 	if err := h.checkGroupConfigs(altered); err != nil {

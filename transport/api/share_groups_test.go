@@ -78,4 +78,15 @@ func TestDeadLettersNeedReadOnTheGroupAndWriteOnTheirTopic(t *testing.T) {
 	allow("bob", kmsg.ACLOperationAlterConfigs, kmsg.ACLResourceTypeGroup, "workers")
 	require.Equal(t, kerr.GroupAuthorizationFailed.Code, set("bob", metadata.SettingDeadLetterCopy, "true"))
 	require.Zero(t, set("bob", metadata.SettingShareDeliveryLimit, "3"))
+
+	require.Zero(t, set("ann", metadata.SettingDeadLetterCopy, "true"))
+	require.Zero(t, set("bob", metadata.SettingDeadLetterCopy, "true"))
+	require.Equal(t, kerr.InvalidConfig.Code, set("ann", metadata.DeadLetterAuthorKey, " User:admin"))
+	unset := setGroupConfig("workers", metadata.DeadLetterAuthorKey, "")
+	unset.Resources[0].Configs[0].Op = kmsg.IncrementalAlterConfigOpDelete
+	g.ask("ann", unset)
+	require.Equal(t, "User:ann", g.Image().ShareSettings("workers").DeadLetterAuthor)
+	require.Zero(t, set("bob", metadata.SettingDeadLetterCopy, "false"))
+	require.Zero(t, set("bob", metadata.SettingDeadLetterTopic, ""))
+	require.NotContains(t, g.Image().GroupConfigs("workers"), metadata.DeadLetterAuthorKey)
 }

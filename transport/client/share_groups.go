@@ -38,6 +38,9 @@ type SharePartition struct {
 	IdleSeconds     float64 `json:"idleSeconds"`               // since a record was finished; -1: unknown, or no member fetches
 	DeadLetterError string  `json:"deadLetterError,omitempty"` // why Archiving does not drain, with the fix
 
+	DeadLetterWarning string `json:"deadLetterWarning,omitempty"` // about the copies in dead letters, with the fix
+	ExpiredMember     string `json:"expiredMember,omitempty"`     // id of the member whose lock expired last, unless it has acknowledged since
+
 	coordinatorLag int64 // -1: unknown
 }
 

@@ -78,6 +78,7 @@ func (p *GroupPartition) applyShareReport(r *shareReport, now time.Time) {
 		p.Committed, unfinished = d.StartOffset, max(0, r.End-d.StartOffset-d.Finished)
 		s.ShareCounts = ShareCounts{Locked: d.Acquired, Retrying: d.Retrying, BackingOff: d.BackingOff, Archiving: d.Archiving}
 		s.AtLimit, s.IdleSeconds, s.DeadLetterError = d.AtLimit, millis(d.IdleMillis).Seconds(), d.DeadLetterError
+		s.DeadLetterWarning, s.ExpiredMember = d.DeadLetterWarning, d.ExpiredMember
 		if r.Next == d.StartOffset {
 			s.OldestDeliveries, s.OldestMember = d.OldestDeliveries, d.OldestMember
 		}

@@ -56,7 +56,7 @@ func (w *groupDiagnosis) evaluateShare(stable map[TopicPartition]Unread) *Why {
 		return cmp.Or(cmp.Compare(slices.Index(shareSeverity, a.Why), slices.Index(shareSeverity, b.Why)), cmp.Compare(a.Since, b.Since))
 	})
 	verdict, sentence := w.summarizeShare(y)
-	y.Verdict, y.Answer = verdict, w.Name+" "+sentence
+	y.Verdict, y.Answer = verdict, w.Name+" "+sentence+w.expiredLocksText()
 	return y
 }
 
@@ -85,9 +85,7 @@ func (w *groupDiagnosis) shareStall(p *GroupPartition, stable map[TopicPartition
 		return s, false
 	case p.Share.Locked > 0:
 		s.Why, s.Member.Member = StillBusy, p.Share.OldestMember
-		if m := w.member(p.Share.OldestMember); m != nil {
-			s.Member, s.Silent = group.Who{Member: m.ID, Client: m.ClientID, Host: m.Host}, w.history.Members[m.ID].Silent
-		}
+		w.attribute(&s, w.member(p.Share.OldestMember))
 	case p.Share.Members == 0:
 		s.Why = StillNobody
 	case p.Share.BackingOff > 0:
@@ -98,8 +96,42 @@ func (w *groupDiagnosis) shareStall(p *GroupPartition, stable map[TopicPartition
 		return s, false
 	default:
 		s.Why = StillUnfetched
+		w.attribute(&s, w.idleAssignee(p))
 	}
 	return s, true
+}
+
+// attribute names the member that causes a stall, unless m is nil.
+func (w *groupDiagnosis) attribute(s *Stall, m *GroupMember) {
+	if m != nil {
+		s.Member, s.Silent = m.identity(), w.history.Members[m.ID].Silent
+	}
+}
+
+func (m *GroupMember) identity() group.Who {
+	return group.Who{Member: m.ID, Client: m.ClientID, Host: m.Host}
+}
+
+// idleAssignee returns a member that should fetch from p, preferably the one whose locks have expired.
+func (w *groupDiagnosis) idleAssignee(p *GroupPartition) (found *GroupMember) {
+	for i := range w.Members {
+		m := &w.Members[i]
+		if slices.Contains(m.Assigned[p.Topic], p.Partition) && (found == nil || m.ID == p.Share.ExpiredMember) {
+			found = m
+		}
+	}
+	return found
+}
+
+// expiredLocksText names a member that may hang. It matters without a stall too: the member uses up deliveries of what it takes.
+func (w *groupDiagnosis) expiredLocksText() string {
+	for _, p := range w.Partitions {
+		if m := w.member(p.Share.ExpiredMember); m != nil {
+			return fmt.Sprintf("; %s has let its locks in %s expire, and has acknowledged nothing there since",
+				Name(m.identity()), partitionName(p.Topic, p.Partition))
+		}
+	}
+	return ""
 }
 
 // membersBusyElsewhere reports whether a member of p is working off another partition. It will fetch from p afterwards.
@@ -158,6 +190,9 @@ func (w *groupDiagnosis) summarizeShareStall(y *Why, s *Stall) (verdict, sentenc
 		cause = "they follow an open transaction, which a read_committed group waits for; cordwood txn list shows it"
 	default:
 		cause = "no member fetches from it"
+		if s.Member.Member != "" {
+			cause += ", although it is assigned to " + Name(s.Member)
+		}
 	}
 	if p.Share.AtLimit {
 		cause += "; share.partition.max.record.locks holds back the others"

@@ -31,9 +31,10 @@ func TestShareVerdicts(t *testing.T) {
 		"backing off": {loaded(dialect.ShareDelivery{BackingOff: 5, IdleMillis: idle}), 5, GroupStuck, "5 records have failed"},
 		"dead letters": {loaded(dialect.ShareDelivery{Archiving: 1, DeadLetterError: "create it"}), 5, GroupStuck,
 			"waits in jobs/0: create it"},
-		"nobody fetches": {&shareReport{Unread: waiting, reported: true}, 4, GroupStuck, "no member fetches from it"},
-		"only markers":   {&shareReport{Unread: Unread{End: 10, Next: 10}, reported: true}, 0, GroupMoves, "no unfinished records"},
-		"no leader":      {nil, -1, GroupUnclear, "the leader of jobs/0 does not respond"},
+		"nobody fetches": {&shareReport{Unread: waiting, reported: true}, 4, GroupStuck,
+			"no member fetches from it, although it is assigned to ann"},
+		"only markers": {&shareReport{Unread: Unread{End: 10, Next: 10}, reported: true}, 0, GroupMoves, "no unfinished records"},
+		"no leader":    {nil, -1, GroupUnclear, "the leader of jobs/0 does not respond"},
 	} {
 		t.Run(name, func(t *testing.T) {
 			g := &Group{ListedGroup: ListedGroup{Name: "workers", Type: GroupShare},

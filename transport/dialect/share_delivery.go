@@ -26,6 +26,10 @@ type ShareDelivery struct {
 	IdleMillis int64 `json:"idleMillis"`
 	// DeadLetterError says why the last write of a dead letter failed, and how to fix that. It is empty if none waits.
 	DeadLetterError string `json:"deadLetterError,omitempty"`
+	// DeadLetterWarning says why dead letters lack their copies, or get them without a check of ACLs, and how to fix that.
+	DeadLetterWarning string `json:"deadLetterWarning,omitempty"`
+	// ExpiredMember is the member whose lock has expired last, unless it has acknowledged since.
+	ExpiredMember string `json:"expiredMember,omitempty"`
 }
 
 // Encode returns the body of the tagged field.

@@ -120,8 +120,9 @@ func (p *sharePartition) requestRead() {
 
 // stateRead is a read in flight.
 type stateRead struct {
-	p      *sharePartition
-	checks int64 // p.checksWanted before it was sent
+	p        *sharePartition
+	checks   int64 // p.checksWanted before it was sent
+	newEpoch bool  // p.changingEpoch then
 }
 
 // readStates loads the share-partitions that are new, and checks that the others have not been reset. It retries as long as a session
@@ -132,8 +133,8 @@ func (g *shareGroup) readStates(batch []*sharePartition) (failed, postponed []*s
 	g.mu.Lock()
 	for _, p := range batch {
 		if p.err == nil && p.checksDone < p.checksWanted {
-			pending = append(pending, stateRead{p, p.checksWanted})
-			reads = append(reads, group.ShareRead{ID: p.id, LeaderEpoch: p.leader.LeaderEpoch, Peek: p.state != nil})
+			pending = append(pending, stateRead{p, p.checksWanted, p.changingEpoch()})
+			reads = append(reads, group.ShareRead{ID: p.id, LeaderEpoch: p.leaderEpoch.Load(), Peek: p.state != nil})
 		}
 	}
 	g.mu.Unlock()
@@ -168,6 +169,11 @@ func (r stateRead) finish(stored group.ShareReadResult, read group.ShareRead) (r
 		log.remoteEpochs = stored.StartOffset >= 0 && stored.LossEpoch < p.leader.LossEpoch
 		loaded, err = share.Load(stored, p.leader, log, settings)
 	}
+	var epochs []group.ShareEpochEnd
+	if err == nil && r.newEpoch {
+		log := p.log(g.m.open)
+		epochs, err = share.LeaderEpochs(log, log.leaderEpoch)
+	}
 
 	g.mu.Lock()
 	defer g.mu.Unlock()
@@ -181,8 +187,13 @@ func (r stateRead) finish(stored group.ShareReadResult, read group.ShareRead) (r
 			p.state = loaded
 			p.state.Configure(p.settings()) // they may have changed meanwhile
 		}
+		if r.newEpoch {
+			p.state.Continue(epochs)
+		}
 		p.checksDone = r.checks
 		p.settle()
+	case r.newEpoch && errors.Is(err, partition.ErrFencedLeaderEpoch): // followLeader is about to see yet another
+		return true
 	case errors.Is(err, share.ErrCoordinatorUnavailable), errors.Is(err, partition.ErrOffsetNotAvailable),
 		errors.Is(err, partition.ErrUnknownLeaderEpoch): // the replica has yet to become leader, or to learn its high watermark
 		return true

@@ -68,6 +68,7 @@ type letterWriter struct {
 	ctx      context.Context
 	settings metadata.ShareSettings
 	topic    *metadata.Topic
+	copies   bool // letters get the keys and values
 
 	letters []letter // not sent yet
 	bytes   int      // of letters, estimated
@@ -90,6 +91,11 @@ func (w *letterWriter) write(waiting []share.DeadLetters) (err error) {
 	}
 	if w.topic, err = w.p.g.m.opt.Image().DeadLetterTopic(w.settings.DeadLetterTopic); err != nil {
 		return err
+	}
+	var warning string
+	w.copies, warning = w.p.mayCopy(w.settings)
+	if warning != "" {
+		w.warnAboutCopies(warning)
 	}
 	for len(waiting) > 0 {
 		if waiting, err = w.addFromLog(waiting); err != nil {
@@ -155,7 +161,7 @@ func (w *letterWriter) read(offset int64) partition.FetchPartitionResult {
 	defer cancel()
 	downloaded := loop.NewWaker()
 	for {
-		read := w.p.read(readPlan{first: offset}, downloaded)
+		read := w.p.read(readPlan{first: offset, leaderEpoch: w.p.leaderEpoch.Load()}, downloaded)
 		if read.Err != nil || len(read.Spans) > 0 || ctx.Err() != nil {
 			return read
 		}
@@ -181,7 +187,7 @@ func (w *letterWriter) parseBatch(span record.Span, waiting []share.DeadLetters)
 	if h.IsControl() && h.IsTransactional() {
 		source.marker = h.BaseOffset
 	}
-	if h.IsControl() || !w.settings.DeadLetterCopy {
+	if h.IsControl() || !w.copies {
 		return source, nil
 	}
 	var reader record.RecordReader
@@ -216,6 +222,9 @@ func (w *letterWriter) add(run share.DeadLetters, r record.NewRecord) error {
 		header("delivery.count", strconv.Itoa(int(run.Deliveries))),
 		header("message", cause),
 	}
+	if w.settings.DeadLetterCopy && !w.copies {
+		r = withoutCopy(r, omittedForbidden)
+	}
 	w.letters = append(w.letters, letter{run.First, r})
 	w.bytes += len(r.Key) + len(r.Value) + len(w.p.g.name) + letterOverhead
 	if w.bytes < deadLetterBatchBytes {
@@ -236,17 +245,19 @@ func (w *letterWriter) flush() error {
 // send produces letters and archives their records. If the topic refuses the batch for its content, it tries each half, so that one record
 // does not hold up the others.
 func (w *letterWriter) send(letters []letter) error {
-	err := w.produce(letters)
-	badContent := errors.Is(err, kerr.MessageTooLarge) || errors.Is(err, kerr.RecordListTooLarge) || errors.Is(err, kerr.InvalidRecord)
+	err := w.produce(letters, record.CodecNone)
+	if refusesContent(err) && len(letters) == 1 && w.copies {
+		err = w.produceSmaller(letters[0])
+	}
 	switch {
 	case err == nil:
 		w.archiveLetters(letters)
 		return nil
-	case !badContent:
+	case !refusesContent(err):
 		return fmt.Errorf("dead-letter topic %s: %w", w.topic.Name, err)
 	case len(letters) == 1:
 		w.refused = cmp.Or(w.refused, fmt.Errorf("dead-letter topic %s refuses the letter for offset %d; raise its max.message.bytes or "+
-			"turn off compaction there, or set errors.deadletterqueue.copy.record.enable=false: %w", w.topic.Name, letters[0].offset, err))
+			"turn off compaction there: %w", w.topic.Name, letters[0].offset, err))
 		return nil
 	}
 	half := len(letters) / 2
@@ -257,10 +268,10 @@ func (w *letterWriter) send(letters []letter) error {
 }
 
 // produce appends one batch with acks=all. As in Kafka, the source partition chooses the partition.
-func (w *letterWriter) produce(letters []letter) error {
-	records := make([]record.NewRecord, len(letters))
-	for i := range letters {
-		records[i] = letters[i].record
+func (w *letterWriter) produce(letters []letter, codec int8) error {
+	batch, err := encodeLetters(letters, codec)
+	if err != nil {
+		return err
 	}
 	target := w.p.id.Partition % int32(len(w.topic.Partitions))
 	leader := w.topic.Partitions[target].Leader
@@ -270,7 +281,7 @@ func (w *letterWriter) produce(letters []letter) error {
 	req := &kmsg.ProduceRequest{
 		Version: produceVersion, Acks: partition.AcksAll, TimeoutMillis: int32(deadLetterTimeout.Milliseconds()),
 		Topics: []kmsg.ProduceRequestTopic{{
-			Topic: w.topic.Name, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: target, Records: record.NewBatch(0, records...)}},
+			Topic: w.topic.Name, Partitions: []kmsg.ProduceRequestTopicPartition{{Partition: target, Records: batch}},
 		}},
 	}
 	ctx, cancel := context.WithTimeout(w.ctx, deadLetterTimeout)

@@ -194,7 +194,7 @@ func (r *request) plan(p *sharePartition) (plan readPlan, ok bool) {
 	if !p.mayDeliver() {
 		return plan, false
 	}
-	plan = readPlan{version: p.version(), committed: r.g.settings.ReadCommitted}
+	plan = readPlan{leaderEpoch: p.leaderEpoch.Load(), version: p.version(), committed: r.g.settings.ReadCommitted}
 	plan.first, plan.end = p.state.Wanted(int64(r.fetch.MaxRecords) - r.records)
 	plan.maxBytes = int32(min(int64(r.fetch.MaxBytes)-r.bytes, estimateBytes(plan.end-plan.first, p.bytesPerOffset)))
 	return plan, true
@@ -210,11 +210,17 @@ func (r *request) acquireFrom(ctx context.Context, p *sharePartition) error {
 	if errors.Is(read.Err, record.ErrOffsetOutOfRange) {
 		return p.outOfRange(p.log(ctx), plan)
 	}
+	if errors.Is(read.Err, partition.ErrFencedLeaderEpoch) && p.continuesAfter(plan.leaderEpoch) {
+		return nil
+	}
 	if read.Err != nil {
 		return read.Err
 	}
 	batches, err := listBatches(&read, plan.end)
 	tooLarge := len(batches) > 0 && r.records > 0 && batches[0].size > int64(r.fetch.MaxBytes)-r.bytes
+	if tooLarge {
+		r.postpone(p)
+	}
 	if err != nil || tooLarge {
 		release(read.Spans)
 		return err
@@ -237,6 +243,24 @@ func (r *request) acquireFrom(ctx context.Context, p *sharePartition) error {
 	r.bytes += bytes
 	r.g.m.opt.Replicas.CountRead(p.id, bytes, records)
 	return nil
+}
+
+// continuesAfter reports whether p has moved on from a leader epoch. It takes the group's mutex itself.
+func (p *sharePartition) continuesAfter(leaderEpoch int32) bool {
+	p.g.mu.Lock()
+	defer p.g.mu.Unlock()
+	p.g.refresh()
+	return p.leaderEpoch.Load() != leaderEpoch
+}
+
+// postpone makes the session's next fetch begin with the first partition whose batch did not fit. Only there may it exceed MaxBytes.
+func (r *request) postpone(p *sharePartition) {
+	r.g.mu.Lock()
+	defer r.g.mu.Unlock()
+	if !r.postponed && !r.superseded() {
+		r.postponed = true
+		r.session.next = slices.Index(r.session.entries, r.session.byID[p.id])
+	}
 }
 
 // acquire locks records of the batches that were read.
@@ -264,6 +288,8 @@ func (r *request) acquire(p *sharePartition, plan readPlan, read *partition.Fetc
 	p.bytesPerOffset = bytesPerOffset(batches)
 	if len(acquired) > 0 {
 		r.lockDuration = r.g.settings.LockDuration
+	}
+	if len(acquired) > 0 && !r.postponed {
 		r.session.next = slices.Index(r.session.entries, r.session.byID[p.id]) + 1
 	}
 	return acquired

@@ -10,7 +10,6 @@ import (
 	"cordwood/cluster/loop"
 	"cordwood/fsm/metadata"
 	"cordwood/fsm/partition"
-	"cordwood/fsm/share"
 	"cordwood/logstore/record"
 )
 
@@ -92,7 +91,7 @@ func (g *shareGroup) wakeIfEmpty() {
 	}
 }
 
-// refresh applies the newest metadata. A share-partition lasts for one leader epoch.
+// refresh applies the newest metadata.
 func (g *shareGroup) refresh() {
 	image := g.m.opt.Image()
 	if image == g.image {
@@ -101,10 +100,7 @@ func (g *shareGroup) refresh() {
 	before := g.settings
 	g.image, g.settings = image, image.ShareSettings(g.name)
 	for _, p := range g.partitions {
-		current := image.Partition(p.id)
-		if current == nil || current.LeaderEpoch != p.leader.LeaderEpoch || current.Leader != g.m.opt.NodeID {
-			p.drop(share.ErrStaleState)
-		}
+		p.followLeader(image.Partition(p.id))
 	}
 	for _, p := range g.partitions {
 		if p.state != nil && g.settings != before {

@@ -16,17 +16,20 @@ import (
 // replicaLog is a share-partition's log, for one operation. Its calls may block, and fail once the leader epoch has ended. It implements
 // share.Log.
 type replicaLog struct {
-	ctx context.Context
-	p   *sharePartition // only its fixed fields
+	ctx         context.Context
+	p           *sharePartition // only its fixed fields
+	leaderEpoch int32
 	// remoteEpochs lets EpochEnd use the object store. Only a rewind needs that, and a group at the end of the log must not depend on it.
 	remoteEpochs bool
 }
 
-func (p *sharePartition) log(ctx context.Context) replicaLog { return replicaLog{ctx: ctx, p: p} }
+func (p *sharePartition) log(ctx context.Context) replicaLog {
+	return replicaLog{ctx: ctx, p: p, leaderEpoch: p.leaderEpoch.Load()}
+}
 
 func (l replicaLog) listOffset(timestamp int64, settings metadata.ShareSettings) (int64, error) {
 	result := l.p.g.m.opt.Replicas.ListOffsets(l.ctx, partition.ListOffsetsQuery{
-		ID: l.p.id, CurrentLeaderEpoch: l.p.leader.LeaderEpoch, Timestamp: timestamp, Committed: settings.ReadCommitted,
+		ID: l.p.id, CurrentLeaderEpoch: l.leaderEpoch, Timestamp: timestamp, Committed: settings.ReadCommitted,
 	})
 	return result.Offset, result.Err
 }
@@ -62,17 +65,18 @@ func (l replicaLog) InitialOffset(settings metadata.ShareSettings) (int64, error
 // EpochEnd implements share.Log.
 func (l replicaLog) EpochEnd(epoch int32) (partition.EpochEnd, error) {
 	if l.remoteEpochs {
-		return l.p.g.m.opt.Replicas.EpochEnd(l.p.id, l.p.leader.LeaderEpoch, epoch)
+		return l.p.g.m.opt.Replicas.EpochEnd(l.p.id, l.leaderEpoch, epoch)
 	}
-	return l.p.g.m.opt.Replicas.LocalEpochEnd(l.p.id, l.p.leader.LeaderEpoch, epoch)
+	return l.p.g.m.opt.Replicas.LocalEpochEnd(l.p.id, l.leaderEpoch, epoch)
 }
 
 // readPlan describes a read for the offsets [first, end).
 type readPlan struct {
-	first, end int64
-	maxBytes   int32
-	committed  bool   // read_committed
-	version    uint64 // of the replica, before the read
+	first, end  int64
+	leaderEpoch int32
+	maxBytes    int32
+	committed   bool   // read_committed
+	version     uint64 // of the replica, before the read
 }
 
 // bound returns the offset up to which the log could be read.
@@ -90,7 +94,7 @@ func (p *sharePartition) read(plan readPlan, downloaded loop.Waker) partition.Fe
 	return p.g.m.opt.Replicas.TryFetch(&partition.FetchRequest{
 		ReplicaID: -1, BrokerEpoch: -1, MaxBytes: maxBytes, Committed: plan.committed,
 		Partitions: []partition.FetchPartition{{
-			ID: p.id, FetchOffset: plan.first, LastFetchedEpoch: record.NoEpoch, CurrentLeaderEpoch: p.leader.LeaderEpoch, MaxBytes: maxBytes,
+			ID: p.id, FetchOffset: plan.first, LastFetchedEpoch: record.NoEpoch, CurrentLeaderEpoch: plan.leaderEpoch, MaxBytes: maxBytes,
 		}},
 	}, downloaded)[0]
 }

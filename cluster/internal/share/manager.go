@@ -33,13 +33,15 @@ type Replicas interface {
 	CountRead(id record.PartitionID, bytes, records int64)
 }
 
-// Options are the dependencies of a Manager. All are required.
+// Options are the dependencies of a Manager. All but MayRead are required.
 type Options struct {
 	NodeID   int32
 	Image    func() *metadata.Image // the newest
 	Replicas Replicas
 	// Coordinator sends a request to a group's coordinator, once and with a timeout.
 	Coordinator func(ctx context.Context, group string, req kmsg.Request) (kmsg.Response, error)
+	// MayRead evaluates the ACLs of a topic. It is nil if they are not enforced.
+	MayRead func(principal, host, topic string) bool
 	// Send sends a request to a node, which may be this one.
 	Send       func(ctx context.Context, node int32, req kmsg.Request) (kmsg.Response, error)
 	Wall       func() time.Time // for timestamps; locks use the monotonic clock

@@ -11,7 +11,10 @@ import (
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 
+	"cordwood/fsm/group"
+	"cordwood/fsm/metadata"
 	"cordwood/fsm/share"
+	"cordwood/logstore/record"
 )
 
 func TestRecordRenewedForTenMinutesDelaysNoOther(t *testing.T) {
@@ -150,5 +153,38 @@ func TestDeadLettersResumeAfterARestartWithoutASession(t *testing.T) {
 		synctest.Wait()
 		f.locked(func() { assert.Equal(t, []string{"1", "2"}, f.letters) })
 		require.Empty(t, f.m.allGroups())
+	})
+}
+
+func TestCopiesWithoutAnAuthorContinueWithAWarning(t *testing.T) {
+	deny := func(_, _, _ string) bool { return false }
+	p := &sharePartition{topic: "jobs", g: &shareGroup{m: &Manager{opt: Options{MayRead: deny}}}}
+	allowed, warning := p.mayCopy(metadata.ShareSettings{DeadLetterTopic: "dlq.jobs", DeadLetterCopy: true})
+	require.True(t, allowed)
+	require.Contains(t, warning, "without a check of ACLs")
+}
+
+func TestLocksOutliveALeaderEpochUnlessAnotherLeaderHasReadTheState(t *testing.T) {
+	runFixture(t, func(t *testing.T, f *fixture) {
+		id := record.PartitionID{Topic: jobs}
+		raiseEpoch := func(by int32) {
+			g := f.m.lockGroup(testGroup)
+			defer g.mu.Unlock()
+			next := *f.image.Partition(id)
+			next.LeaderEpoch += by
+			g.partitions[id].followLeader(&next)
+		}
+		c := f.consumer("a")
+		f.produce(0, 2)
+		require.Equal(t, "0:0-1x1", c.fetch())
+		raiseEpoch(1)
+		require.Empty(t, f.consumer("b").fetch())
+		require.NoError(t, c.acknowledge(0, 0, share.Accept))
+
+		f.produce(0, 1)
+		read := group.ShareRead{ID: id, LeaderEpoch: f.image.Partition(id).LeaderEpoch}
+		f.locked(func() { f.handle(group.NewShareReadRequest(testGroup, []group.ShareRead{read})) })
+		raiseEpoch(3)
+		require.Equal(t, "0:1-2x1", c.fetch())
 	})
 }

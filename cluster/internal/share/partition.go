@@ -3,6 +3,7 @@ package share
 import (
 	"context"
 	"fmt"
+	"sync/atomic"
 	"time"
 
 	"cordwood/cluster/loop"
@@ -12,7 +13,7 @@ import (
 	"cordwood/transport/dialect"
 )
 
-// sharePartition is a share-partition in one leader epoch. Its group's mutex guards it.
+// sharePartition is a share-partition for as long as this node leads without interruption. Its group's mutex guards it.
 type sharePartition struct {
 	// Fixed.
 	g            *shareGroup
@@ -23,6 +24,8 @@ type sharePartition struct {
 	stopWatching func()
 	downloaded   loop.Waker // by the object store, for the reads of fetches
 
+	leaderEpoch atomic.Int32 // the latest; changed under the mutex, and read without it
+
 	state    *share.Partition // nil until it is loaded
 	err      error            // why it was dropped; nil while it is in use
 	sessions int              // that refer to it
@@ -30,6 +33,7 @@ type sharePartition struct {
 	// checksWanted counts the calls of requestRead, and checksDone those before the last successful read from the coordinator began. Each
 	// session that adds it makes one, so a session that was added after a reset gets nothing from the state before it.
 	checksWanted, checksDone int64
+	epochCheck               int64 // checksWanted when leaderEpoch last changed
 
 	committed          chan struct{} // closed by the next commit or by drop; nil if nobody waits
 	writesFailingSince time.Time     // zero if the last write succeeded
@@ -67,9 +71,32 @@ func (g *shareGroup) partition(id record.PartitionID) (*sharePartition, error) {
 		g: g, id: id, topic: g.image.TopicByID(id.Topic).Name, leader: g.image.Partition(id), version: version, stopWatching: stop,
 		downloaded: loop.NewWaker(), drained: nowhere, lastFinished: time.Now(),
 	}
+	p.leaderEpoch.Store(p.leader.LeaderEpoch)
 	g.partitions[id] = p
 	return p, nil
 }
+
+// followLeader applies the partition's newest metadata, which is nil after a deletion.
+//
+// A reassignment, and some changes of configs, start a leader epoch under the same leader. Its committed records stay, so the locks can.
+// But images may be skipped, and another node may have led in between. If that has delivered anything, it has taken the state's token.
+// So nothing is delivered until the coordinator has confirmed the token; acknowledgements need it anyway.
+func (p *sharePartition) followLeader(current *metadata.Partition) {
+	switch {
+	case current == nil || current.Leader != p.leader.Leader:
+		p.drop(share.ErrStaleState)
+	case current.LeaderEpoch == p.leaderEpoch.Load():
+	case p.state == nil || current.LossEpoch != p.leader.LossEpoch || current.LeaderBrokerEpoch != p.leader.LeaderBrokerEpoch:
+		p.drop(share.ErrStaleState)
+	default:
+		p.leaderEpoch.Store(current.LeaderEpoch)
+		p.requestRead()
+		p.epochCheck = p.checksWanted
+	}
+}
+
+// changingEpoch reports whether the coordinator has yet to confirm the state in the current leader epoch.
+func (p *sharePartition) changingEpoch() bool { return p.checksDone < p.epochCheck }
 
 // settings returns the group's settings for this partition.
 func (p *sharePartition) settings() metadata.ShareSettings {
@@ -85,7 +112,7 @@ func (p *sharePartition) usable() bool { return p.state != nil && p.err == nil }
 
 // mayDeliver reports whether reading the log may yield records to acquire.
 func (p *sharePartition) mayDeliver() bool {
-	if !p.usable() {
+	if !p.usable() || p.changingEpoch() {
 		return false
 	}
 	first, end := p.state.Wanted(1)
@@ -217,8 +244,9 @@ func (p *sharePartition) describe() dialect.ShareDelivery {
 		Group: p.g.name, Topic: p.id.Topic, Partition: p.id.Partition, StartOffset: s.StartOffset, Finished: s.Finished,
 		Acquired: s.Acquired, BackingOff: s.BackingOff, Archiving: s.Archiving, Retrying: s.Retrying,
 		OldestDeliveries: s.OldestDeliveries, OldestMember: s.OldestMember, Locks: s.Locks, AtLimit: s.AtLimit,
-		IdleMillis: time.Since(p.lastFinished).Milliseconds(),
+		IdleMillis: time.Since(p.lastFinished).Milliseconds(), ExpiredMember: p.state.ExpiredMember(),
 	}
+	_, d.DeadLetterWarning = p.mayCopy(p.settings())
 	if p.deadLetterErr != nil && s.Archiving > 0 {
 		d.DeadLetterError = p.deadLetterErr.Error()
 	}

@@ -49,6 +49,7 @@ type request struct {
 	deadline       time.Time
 	woken          loop.Waker
 	records, bytes int64
+	postponed      bool                        // see postpone
 	failures       int                         // partitions with a fetch error
 	failedBefore   map[record.PartitionID]bool // in the session's previous fetch
 	newFailure     bool                        // of a partition that is not among those
@@ -92,11 +93,8 @@ func (r *request) acknowledge(in share.RequestPartition, renews bool, allowed *a
 	}
 	sequence, err := p.state.Acknowledge(time.Now(), r.session.member, in.Acknowledgements)
 	p.settle()
-	if err != nil {
-		result.AcknowledgeErr = err
-		return
-	}
-	r.commits = append(r.commits, pendingCommit{p, sequence})
+	result.AcknowledgeErr = err
+	r.commits = append(r.commits, pendingCommit{p, sequence}) // a part may have been applied despite an error
 }
 
 // Wait implements share.Pending. It fetches after the commit, so that the locks of new records do not run while it waits.
@@ -123,7 +121,8 @@ func (r *request) awaitCommits(ctx context.Context) {
 	defer cancel()
 	for _, c := range r.commits {
 		if err := c.p.awaitCommit(ctx, c.sequence); err != nil {
-			r.result(c.p.id).AcknowledgeErr = err
+			result := r.result(c.p.id)
+			result.AcknowledgeErr = cmp.Or(result.AcknowledgeErr, err)
 		}
 	}
 }
