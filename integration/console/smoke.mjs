@@ -130,6 +130,27 @@ export function smokeTests(browser, lab) {
 				assert.notEqual(quorum, isr, 'overlapping lines must differ in more than colour');
 			}),
 
+		chartLabels: () =>
+			visit('index.html', async (page) => {
+				const drawn = await page.evaluate(async () => {
+					const { chart } = await import('./js/chart.js');
+					const t = Array.from({ length: 100 }, (_, i) => 1_700_000_050 + i);
+					const data = () => ({ t, y: t.map((_, i) => (i === 50 ? 100 : 1)) });
+					const { el } = chart({ label: 'test', lines: [{ key: 'y', name: 'y', color: '--series-1' }], data, format: String });
+					el.style.width = '300px';
+					const times = new Set();
+					return new Promise((resolve) => {
+						CanvasRenderingContext2D.prototype.fillText = function (text, x, y) {
+							if (!el.contains(this.canvas)) return;
+							if (text.includes(':')) times.add(text);
+							if (text.startsWith('max')) resolve({ times: times.size, above: y / devicePixelRatio <= el.querySelector('.u-over').offsetTop });
+						};
+						document.body.append(el);
+					});
+				});
+				assert.ok(drawn.times > 1 && drawn.above, JSON.stringify(drawn));
+			}),
+
 		sizes: () =>
 			visit('topics.html', async (page) => {
 				const column = await page.$$eval('th', (all) => all.findIndex((x) => x.textContent === 'Size'));

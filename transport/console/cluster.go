@@ -5,6 +5,7 @@ import (
 	"slices"
 	"strings"
 
+	"cordwood/fsm/metadata"
 	"cordwood/transport/client"
 	"cordwood/transport/dialect"
 )
@@ -40,7 +41,7 @@ type Figures struct {
 	Leader     float64 `json:"leader"`  // p99 latency in milliseconds with acks=1; Quorum and ISR likewise by commit rule
 	Quorum     float64 `json:"quorum"`
 	ISR        float64 `json:"isr"`
-	Acked      float64 `json:"acked"`   // p99 of the slowest commit rule in use
+	Acked      float64 `json:"acked"`   // p99 of the slowest commit rule among the topics being written
 	Single     int     `json:"single"`  // replicated partitions with an ISR of one
 	Fewer      int     `json:"fewer"`   // under-replicated partitions
 	Offline    int     `json:"offline"` // partitions
@@ -49,6 +50,8 @@ type Figures struct {
 	LongestLeader float64 `json:"longestLeader"`
 	LongestQuorum float64 `json:"longestQuorum"`
 	LongestISR    float64 `json:"longestIsr"`
+
+	AckedRule string `json:"ackedRule,omitempty"` // the rule of Acked
 }
 
 // Node is one node in a list.
@@ -93,6 +96,28 @@ func serveCluster(q *apiRequest) (any, error) {
 	return q.cluster(p), nil
 }
 
+// commitLatency returns the p99 of the slowest commit rule among the topics being written. The meter has a figure for every rule, but for
+// the others it is hypothetical.
+func (p *snapshot) commitLatency(now *Now) (millis float64, rule string) {
+	millis = unknown
+	for name := range now.Rates {
+		t := p.topic(name)
+		if t == nil || t.Internal {
+			continue
+		}
+		for i := range t.Partitions {
+			latency, of := now.Cluster.ISR, metadata.RuleISR
+			if t.Partitions[i].Info.Rule == metadata.RuleQuorum {
+				latency, of = now.Cluster.Quorum, metadata.RuleQuorum
+			}
+			if latency > millis || latency == millis && string(of) < rule {
+				millis, rule = latency, string(of)
+			}
+		}
+	}
+	return millis, rule
+}
+
 func (a *session) cluster(p *snapshot) *Cluster {
 	now, consoles := a.opt.Meter.Now(), a.opt.Meter.Consoles()
 	c := &Cluster{
@@ -110,12 +135,7 @@ func (a *session) cluster(p *snapshot) *Cluster {
 	if now.Cluster.Samples > 0 {
 		f.Written, f.In, f.Out = now.Cluster.Written, now.Cluster.In, now.Cluster.Out
 	}
-	if p.counts.byISR {
-		f.Acked = f.ISR
-	}
-	if p.counts.byQuorum {
-		f.Acked = max(f.Acked, f.Quorum)
-	}
+	f.Acked, f.AckedRule = p.commitLatency(&now)
 	for i := range p.view.Nodes {
 		n := p.node(&p.view.Nodes[i], &now)
 		n.Console = consoles[n.ID]

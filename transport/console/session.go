@@ -6,7 +6,6 @@ import (
 	"sync"
 	"time"
 
-	"cordwood/fsm/metadata"
 	"cordwood/transport/client"
 )
 
@@ -153,8 +152,6 @@ type snapshot struct {
 
 type counts struct {
 	partitions, underReplicated, singleISR, offline int // singleISR excludes replication factor 1
-
-	byISR, byQuorum bool // commit rules used by non-internal topics
 }
 
 // loadSnapshot returns a snapshot no older than snapshotMaxAge.
@@ -216,8 +213,6 @@ func countPartitions(topics []client.Topic) (n counts) {
 		for j := range topics[i].Partitions {
 			p := &topics[i].Partitions[j]
 			n.partitions++
-			n.byISR = n.byISR || !topics[i].Internal && p.Info.Rule != metadata.RuleQuorum
-			n.byQuorum = n.byQuorum || !topics[i].Internal && p.Info.Rule == metadata.RuleQuorum
 			switch inSync, all := len(p.InSync()), len(p.Present()); {
 			case !p.Led():
 				n.offline++

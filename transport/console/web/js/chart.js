@@ -16,6 +16,16 @@ const tokens = () => {
 /** The points without a neighbour: no line shows them. */
 const isolatedPoints = (values) => values.flatMap((v, i) => (v != null && values[i - 1] == null && values[i + 1] == null ? [i] : []));
 
+/** Round times, in seconds, to label on an axis of a width in pixels: at least two, because one alone gives no scale. */
+function timeLabels(from, to, width) {
+	const labelWidth = 70;
+	const steps = [1, 2, 5, 10, 15, 30, 60, 120, 300, 600, 900, 1800, 3600, 7200, 10800, 21600, 43200];
+	const step = steps.find((x) => (x / (to - from)) * width >= labelWidth);
+	const at = [];
+	for (let t = Math.ceil(from / step) * step; t <= to; t += step) at.push(t);
+	return at.length > 1 ? at : [from, to];
+}
+
 /**
  * lines: [{ key, name, color: '--series-1', dash, width }]; data: () => ({ t, [key]: [] }); format writes a value.
  * latest: () => ({ [key]: value }) gives the legend the same current values as the headline; the last point may be older.
@@ -106,8 +116,9 @@ export function chart({ label, lines, data, latest, format, height = 200, second
 		u.ctx.save();
 		u.ctx.font = `${12 * dpr}px ${getComputedStyle(document.body).fontFamily}`;
 		u.ctx.fillStyle = u.axes[0].stroke();
+		u.ctx.textBaseline = 'bottom';
 		u.ctx.textAlign = right ? 'left' : 'right';
-		u.ctx.fillText(`max ${format(max)}`, x + (right ? 6 : -6) * dpr, u.bbox.top + 12 * dpr);
+		u.ctx.fillText(`max ${format(max)}`, x + (right ? 6 : -6) * dpr, u.bbox.top - 4 * dpr);
 		u.ctx.restore();
 	}
 	function draw() {
@@ -125,7 +136,7 @@ export function chart({ label, lines, data, latest, format, height = 200, second
 			{
 				width: box.clientWidth || 600,
 				height,
-				padding: [8, 26, 0, 0],
+				padding: [20, 26, 0, 0], // the label of a peak stands above the lines
 				cursor: { sync: { key: 'time' }, points: { size: 6 }, drag: { x: false, y: false }, lock: true },
 				legend: { show: false },
 				scales: { x: { time: true }, y: { range: scale, distr: log ? 3 : 1 } },
@@ -134,8 +145,8 @@ export function chart({ label, lines, data, latest, format, height = 200, second
 						...axis,
 						grid: { show: false },
 						size: 28,
-						space: 90,
-						values: (_, at, axis, space, step) => at.map((t) => clock(t * 1000).slice(0, step < 60 ? 8 : 5)),
+						splits: (u, _, from, to) => timeLabels(from, to, u.bbox.width / devicePixelRatio),
+						values: (_, at) => at.map((t) => clock(t * 1000).slice(0, at.some((x) => x % 60) ? 8 : 5)),
 					},
 					{
 						...axis,

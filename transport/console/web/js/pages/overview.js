@@ -62,7 +62,7 @@ function figures() {
 	const items = [
 		['Produced', (f) => [orDash(f.in, bytes), `/s, ${short(f.written)}\u00a0rec/s`]],
 		['Consumed', (f) => [orDash(f.out, bytes), '/s']],
-		['Commit latency', (f) => [orDash(f.acked, ms), `p99, ${f.acked === f.isr ? 'isr' : 'quorum'}`, 'no writes']],
+		['Commit latency', (f) => [orDash(f.acked, ms), `p99, ${f.ackedRule}`, 'no writes']],
 		['ISR shrunk to one', (f) => [int(f.single), 'partitions'], (f) => f.single && 'risk'],
 		['Under-replicated', (f) => [short(f.fewer), `of ${short(f.partitions)}`]],
 		['Offline', (f) => [int(f.offline), 'partitions'], (f) => f.offline && 'bad'],
