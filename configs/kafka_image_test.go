@@ -39,5 +39,5 @@ func TestSummarizesVariablesForJava(t *testing.T) {
 		{Origin: "KAFKA_HEAP_OPTS, KAFKA_JMX_HOSTNAME, KAFKA_JMX_PORT, KAFKA_LOG4J_LOGGERS, KAFKA_OPTS, KAFKA_TOOLS_LOG4J_LOGLEVEL",
 			Text: "ignored: Cordwood has no JVM, JMX or Log4j"},
 		{Origin: "KAFKA_NUM_NETWORK_THREADS", Text: "has no counterpart in Cordwood and is ignored"},
-	}, translate(in, kafkaVariables(in.environ), "box").warnings)
+	}, translate(in, kafkaVariables(in.environ), "box", nil).warnings)
 }

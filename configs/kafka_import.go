@@ -28,7 +28,7 @@ func Import(path string, overrides map[string]string) (text []byte, warnings []V
 		return nil, nil, fmt.Errorf("host name: %w", err)
 	}
 	in := &input{flags: overrides}
-	cfg, src, err := in.load(translate(in, props, hostname), FromFlag)
+	cfg, src, err := in.load(translate(in, props, hostname, nil), FromFlag)
 	if err != nil {
 		return nil, nil, err
 	}

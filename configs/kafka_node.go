@@ -8,6 +8,8 @@ import (
 	"os"
 	"path/filepath"
 	"strings"
+
+	"cordwood/configs/textfile"
 )
 
 // imageConfigFiles are where users mount a server.properties in Kafka's images. Variables override its values.
@@ -78,7 +80,7 @@ func (m machine) translation(in *input) (*translation, []ValidationError) {
 	if m.inKafkaImage() {
 		props.replaceHostAndPort()
 	}
-	t := translate(in, props, hostname)
+	t := translate(in, props, hostname, func(file string) ([]byte, error) { return textfile.Read(m.path(file)) })
 	t.errs = append(t.errs, errs...)
 	t.chooseDataDir(m, mounted)
 	var reason string

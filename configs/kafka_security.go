@@ -7,8 +7,8 @@ import (
 	"strings"
 )
 
-// A requirement is a protection that the Kafka properties request. Key stores and JAAS entries are not translated, so
-// Cordwood's own settings must provide it; otherwise the node does not start.
+// A requirement is a protection that the Kafka properties request. What is not translated, such as key stores,
+// Cordwood's own settings must provide; otherwise the node does not start.
 type requirement struct {
 	ValidationError
 	met func(*Config) bool
@@ -64,9 +64,11 @@ func (t *translation) secureListener(ours, theirs string) {
 	tls, sasl, origin := t.protocol(theirs)
 	key, shown := "listeners."+ours, strings.ToUpper(theirs)
 	if sasl {
+		t.plainUsers(key, theirs)
 		t.require(origin, func(c *Config) bool { return len(c.Listeners[ours].Login.Mechanisms) > 0 },
-			"listener %s uses SASL, and JAAS users are not translated; set %s, and %s to a file that holds name:password",
-			shown, keyAndVariable(key+".login.mechanisms"), keyAndVariable("access.first_user_file"))
+			"listener %s uses SASL, and only a starting node translates JAAS users, those of PLAIN; set %s, %s to a file that holds "+
+				"name:password, and for PLAIN without TLS %s",
+			shown, keyAndVariable(key+".login.mechanisms"), keyAndVariable("access.first_user_file"), keyAndVariable(key+".login.without_tls"))
 		if p := t.listenerProperty(theirs, "connections.max.reauth.ms", "connections.max.reauth.ms"); p.value != "" {
 			t.set(key+".login.lifetime", p.value+"ms", p.origin)
 		}
@@ -113,7 +115,10 @@ func (t *translation) secureCluster(listener string) {
 			"nodes use TLS on listener %s; set %s, key_file and ca_file, with mode require",
 			strings.ToUpper(listener), keyAndVariable("cluster.tls.cert_file"))
 	case sasl:
-		t.require(origin, func(c *Config) bool { return c.Cluster.TLS.Required() || c.Cluster.SecretFile != "" },
+		t.plainNodeSecret(listener)
+		t.require(origin, func(c *Config) bool {
+			return c.Cluster.TLS.Required() || c.Cluster.SecretFile != "" || t.jaas.NodeSecret != ""
+		},
 			"nodes authenticate on listener %s; set %s or cluster.tls", strings.ToUpper(listener), keyAndVariable("cluster.secret_file"))
 	}
 }

@@ -127,3 +127,35 @@ func isBrokerProperty(name string) bool {
 		!slices.ContainsFunc(clientProperties, matches) &&
 			slices.ContainsFunc(kafkaMappings, func(m kafkaMapping) bool { return m.property == name })
 }
+
+// clusterProperty matches the properties that exist only as dynamic broker configs. A test of config import keeps it complete.
+var clusterProperty = regexp.MustCompile(`^(` + strings.Join([]string{
+	`group\.share\.(min\.|max\.)?(delivery\.count\.limit|heartbeat\.interval\.ms|partition\.max\.record\.locks)`,
+	`group\.share\.(min\.|max\.)?(record\.lock\.duration\.ms|session\.timeout\.ms)`,
+	`group\.share\.(assignment\.interval\.ms|max\.share\.sessions|max\.size)`,
+	`errors\.deadletterqueue\.topic\.name\.prefix`,
+	`(leader|follower)\.replication\.throttled\.rate`,
+	`commit\.(rule|durability)|min\.acks`,
+}, "|") + `)$`)
+
+// otherCounterparts says what takes the place of properties that are no settings of a node.
+var otherCounterparts = map[string]string{
+	"log.local.retention.ms":                "set local.retention.ms on each tiered topic",
+	"log.local.retention.bytes":             "set local.retention.bytes on each tiered topic",
+	"max.connection.creation.rate":          "set the quota connection_creation_rate, which counts for each address, with cordwood quota set",
+	"max.connections.per.ip":                "limits.connections_max is shared fairly among clients",
+	"max.connections.per.ip.overrides":      "limits.connections_max is shared fairly among clients",
+	"group.consumer.assignment.interval.ms": "set consumer.assignment.interval.ms on each group, with cordwood group set",
+	"remote.log.storage.system.enable":      "tier.url turns on tiered storage",
+}
+
+// whyIgnored returns the warning about a property that was not translated.
+func whyIgnored(name string) string {
+	if clusterProperty.MatchString(name) {
+		return "is ignored here, because it belongs to the cluster: once that runs, use cordwood cluster config " + name + "=VALUE"
+	}
+	if instead, found := otherCounterparts[name]; found {
+		return "is ignored: " + instead
+	}
+	return "has no counterpart in Cordwood and is ignored"
+}

@@ -245,7 +245,7 @@ func FuzzImport(f *testing.F) {
 	f.Fuzz(func(t *testing.T, text string) {
 		props, _ := parseProperties([]byte(text))
 		in := &input{}
-		want, src, err := in.load(translate(in, props, "box"), FromFlag)
+		want, src, err := in.load(translate(in, props, "box", nil), FromFlag)
 		if err != nil {
 			require.ErrorIs(t, err, ErrInvalid)
 			return

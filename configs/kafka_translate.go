@@ -14,18 +14,21 @@ type translation struct {
 	own      *input
 	props    properties
 	hostname string
+	readFile func(path string) ([]byte, error) // nil: JAAS is not translated, because the result is a file without secrets
 
 	used         map[string]bool     // by property
 	settings     map[string]property // by key; Kafka's defaults have no origin
 	listeners    []string
 	controllers  []string // names of the controller listeners
+	jaas         JAAS
 	requirements []requirement
 	errs         ValidationErrors
 	warnings     []ValidationError
 }
 
-func translate(own *input, props properties, hostname string) *translation {
+func translate(own *input, props properties, hostname string, readFile func(string) ([]byte, error)) *translation {
 	t := &translation{own: own, props: props, hostname: hostname, used: map[string]bool{}, settings: map[string]property{}}
+	t.readFile = readFile
 	t.mappings()
 	t.createTopics()
 	t.sizes()
@@ -41,7 +44,7 @@ func translate(own *input, props properties, hostname string) *translation {
 		} else if base, ok := strings.CutSuffix(name, ".command"); ok && isBrokerProperty(base) {
 			t.fail(props[name].origin, "computing a value with a shell command is not supported; set %s itself", base)
 		} else if !t.used[name] {
-			t.warn(props[name].origin, "has no counterpart in Cordwood and is ignored") // never show the value: it may be a password
+			t.warn(props[name].origin, "%s", whyIgnored(name)) // never show the value: it may be a password
 		}
 	}
 	return t
@@ -52,7 +55,9 @@ func (t *translation) summarizeJVM() {
 	t.take("home") // where the scripts are
 	var origins []string
 	for _, name := range t.props.names() {
-		if jvmProperty.MatchString(name) {
+		if name == "opts" && t.jaas.Passwords != nil && jaasFileOption.MatchString(t.props[name].value) {
+			t.take(name)
+		} else if jvmProperty.MatchString(name) {
 			origins = append(origins, t.take(name).origin)
 		}
 	}
@@ -88,7 +93,10 @@ func (t *translation) get(key string) string {
 }
 
 func (t *translation) fail(origin, format string, args ...any) {
-	t.errs = append(t.errs, ValidationError{Origin: origin, Text: fmt.Sprintf(format, args...)})
+	err := ValidationError{Origin: origin, Text: fmt.Sprintf(format, args...)}
+	if !slices.Contains(t.errs, err) { // several listeners may share the cause
+		t.errs = append(t.errs, err)
+	}
 }
 
 func (t *translation) warn(origin, format string, args ...any) {
@@ -181,6 +189,9 @@ func (t *translation) sizes() {
 func (t *translation) apply(m *merged, from Source) {
 	m.errs = append(m.errs, t.errs...)
 	m.src.warnings = t.warnings
+	if t.jaas.Passwords != nil || t.jaas.NodeSecret != "" {
+		m.src.jaas = &t.jaas
+	}
 	for _, k := range m.keys {
 		if p, ok := t.settings[k.Name]; ok && p.origin == "" {
 			m.add(k, p.value, FromDefault, "Kafka's default")

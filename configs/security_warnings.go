@@ -40,7 +40,7 @@ func SecurityWarnings(cfg *Config, src *Sources) []ValidationError {
 		if l.TLS.On() {
 			c.errorf(key+".tls.cert_file", "is not enforced: this listener also accepts plaintext until cluster.tls.mode is require")
 		}
-		if len(l.Login.Mechanisms) > 0 && cfg.Cluster.SecretFile == "" {
+		if len(l.Login.Mechanisms) > 0 && !c.hasClusterSecret() {
 			c.errorf(key+".login.mechanisms", "is not enforced: plaintext clients count as nodes until cluster.tls.mode is require")
 		}
 	}

@@ -35,6 +35,7 @@ type Sources struct {
 	positions map[string][2]int // line and column in the file, also of values that something overrides
 	warnings  []ValidationError
 	marker    string
+	jaas      *JAAS
 }
 
 func newSources(keys []Key) *Sources {

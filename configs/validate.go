@@ -134,7 +134,7 @@ func (c *checker) nodeTLS() {
 	if l := c.cfg.InterBrokerListener; c.cfg.Listeners[l].TLS.On() && !t.On() {
 		c.errorf("listeners."+l+".tls.cert_file", "applies to clients only; TLS on the inter-broker listener also requires cluster.tls")
 	}
-	if l := c.cfg.InterBrokerListener; len(c.cfg.Listeners[l].Login.Mechanisms) > 0 && !t.On() && c.cfg.Cluster.SecretFile == "" {
+	if l := c.cfg.InterBrokerListener; len(c.cfg.Listeners[l].Login.Mechanisms) > 0 && !t.On() && !c.hasClusterSecret() {
 		c.errorf("listeners."+l+".login.mechanisms", "cannot be enforced: without cluster.tls or cluster.secret_file every client of "+
 			"this listener is trusted as a node. Set one of them, or authenticate clients on another listener")
 	}
@@ -368,7 +368,7 @@ func (c *checker) access() {
 			c.errorf("access.super_users", "%q is not a principal, such as User:alice", p)
 		}
 	}
-	if a.Mode == "enforce" && c.cfg.Cluster.SecretFile == "" && !c.cfg.Cluster.TLS.Required() {
+	if a.Mode == "enforce" && !c.hasClusterSecret() && !c.cfg.Cluster.TLS.Required() {
 		c.errorf("access.mode", "enforce needs cluster.tls with mode require, or cluster.secret_file: without them, any host that reaches the "+
 			"listener %s can act as a node", c.cfg.InterBrokerListener)
 	}

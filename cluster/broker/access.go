@@ -178,6 +178,9 @@ const (
 
 // awaitsFirstUser reports whether the first user has yet to be created. Until then, valid credentials would be rejected.
 func (b *Broker) awaitsFirstUser() bool {
+	if b.opt.JAAS != nil && !b.jaasStored.Load() {
+		return true
+	}
 	image := b.controller.Image()
 	for range image.Users() {
 		return false

@@ -54,6 +54,8 @@ type Options struct {
 	Reload  <-chan struct{} // each value reloads certificates and secrets now instead of at the next poll; may be nil
 	// LogLevel is the level of Logger's handler, which clients change. If nil, their changes do not affect Logger.
 	LogLevel *LogLevel
+	// JAAS has the credentials of a translated Kafka configuration. May be nil.
+	JAAS *configs.JAAS
 }
 
 // Broker is one node. Run starts and stops it; its components call the other methods from any goroutine.
@@ -116,6 +118,7 @@ type Broker struct {
 	httpLogLimit   *loop.LogLimiter       // rate-limits the logging of rejected HTTP requests
 
 	registered     atomic.Bool            // the logs are open: set once, after registration and replay
+	jaasStored     atomic.Bool            // storeJAASUsers has ended
 	startupBlocker atomic.Pointer[string] // why a data directory check blocks startup; nil or empty if none does
 	opened         atomic.Bool            // client listeners accept connections: set once, after registered
 	caughtUp       atomic.Bool            // the checks of /syncz have passed: set once
@@ -176,7 +179,10 @@ func (b *Broker) run(ctx context.Context) error {
 	starting, cancel := context.WithCancel(ctx)
 	defer cancel()
 	b.loops.Go(func() { b.watchGossip(running) })
-	b.loops.Go(func() { b.createFirstUser(running) })
+	b.loops.Go(func() {
+		b.createFirstUser(running)
+		b.storeJAASUsers(running)
+	})
 	b.loops.Go(func() { b.watchSecrets(running) })
 	b.loops.Go(func() { b.meter.Run(running) })
 	if b.audit != nil {

@@ -91,6 +91,9 @@ func (b *Broker) gossipKeys() ([][]byte, error) {
 }
 
 func (b *Broker) clusterSecrets() ([][]byte, error) {
+	if jaas := b.opt.JAAS; jaas != nil && jaas.NodeSecret != "" {
+		return [][]byte{[]byte(jaas.NodeSecret)}, nil
+	}
 	all, err := readSecrets(b.cfg.Cluster.SecretFile)
 	if err != nil {
 		return nil, fmt.Errorf("cluster.secret_file: %w", err)

@@ -5,9 +5,7 @@ import (
 	"errors"
 	"fmt"
 	"os"
-	"regexp"
 	"slices"
-	"strconv"
 	"strings"
 
 	"cordwood/configs/textfile"
@@ -75,7 +73,7 @@ func (c ClientProperties) applySASL(p *Profile, flags *LoginFlags) error {
 	if p.Mechanism == client.OAuthBearer || p.Mechanism == client.AWSMSKIAM {
 		return nil // the token comes from --password-file, and the keys from the environment
 	}
-	options, err := jaasOptions(c.take("sasl.jaas.config"))
+	options, err := textfile.JAASOptions(c.take("sasl.jaas.config"))
 	if err != nil {
 		return err
 	}
@@ -96,40 +94,4 @@ func (c ClientProperties) applyTLS(p *Profile, flags *LoginFlags) error {
 		certErr = c.applyKeystore(p)
 	}
 	return errors.Join(caErr, certErr, c.applyHostCheck(p))
-}
-
-const (
-	jaasQuotedPattern = `"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'`
-	jaasOptionPattern = `([\w.-]+)\s*=\s*(?:` + jaasQuotedPattern + `|([^\s;"']+))`
-)
-
-var (
-	jaasEntry   = regexp.MustCompile(`^[\w.$]+\s+\w+\b(?:\s*` + jaasOptionPattern + `)*\s*;?$`)
-	jaasOption  = regexp.MustCompile(jaasOptionPattern)
-	jaasEscape  = regexp.MustCompile(`\\([0-3]?[0-7]{1,2}|.)`)
-	jaasComment = regexp.MustCompile(`(` + jaasQuotedPattern + `)|/\*.*?\*/|//.*`) // group 1 is a string, which has no comments
-)
-
-// jaasOptions returns the options of a JAAS entry with a single login module.
-func jaasOptions(entry string) (map[string]string, error) {
-	entry = strings.TrimSpace(jaasComment.ReplaceAllString(entry, "$1 "))
-	if entry != "" && !jaasEntry.MatchString(entry) {
-		return nil, errors.New(`sasl.jaas.config is not of the form MODULE required username="NAME" password="PASSWORD";`)
-	}
-	options := map[string]string{}
-	for _, m := range jaasOption.FindAllStringSubmatch(entry, -1) {
-		options[m[1]] = jaasEscape.ReplaceAllStringFunc(m[2]+m[3], jaasUnescape) + m[4]
-	}
-	return options, nil
-}
-
-// jaasUnescape decodes one escape sequence as Java's StreamTokenizer does.
-func jaasUnescape(escape string) string {
-	if n, err := strconv.ParseUint(escape[1:], 8, 8); err == nil {
-		return string(rune(n))
-	}
-	if i := strings.Index("abfnrtv", escape[1:]); i >= 0 {
-		return "\a\b\f\n\r\t\v"[i : i+1]
-	}
-	return escape[1:]
 }

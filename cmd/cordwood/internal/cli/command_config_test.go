@@ -5,6 +5,8 @@ import (
 	"testing"
 	"unicode/utf8"
 
+	"cordwood/configs/textfile"
+
 	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 )
@@ -15,7 +17,8 @@ func FuzzJAASOptions(f *testing.F) {
 		if !utf8.ValidString(password) {
 			t.Skip("properties are decoded to UTF-8")
 		}
-		options, err := jaasOptions(`M required username=u password="` + strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(password) + `";`)
+		escaped := strings.NewReplacer(`\`, `\\`, `"`, `\"`).Replace(password)
+		options, err := textfile.JAASOptions(`M required username=u password="` + escaped + `";`)
 		require.NoError(t, err)
 		require.Equal(t, map[string]string{"username": "u", "password": password}, options)
 	})
@@ -34,7 +37,7 @@ func TestJAASOptionsMatchKafkaSyntax(t *testing.T) {
 		` password="p" /* password="old" */;`:  "p",
 		` password="a\tb\101\q";`:              "a\tbAq",
 	} {
-		options, err := jaasOptions(`M required username="u"` + tail)
+		options, err := textfile.JAASOptions(`M required username="u"` + tail)
 		if assert.NoError(t, err, tail) {
 			assert.Equal(t, map[string]string{"username": "u", "password": password}, options, tail)
 		}

@@ -49,7 +49,9 @@ SIGHUP reloads certificates, secrets and log.level. Other settings need a restar
 			if err := recordTranslation(sources, logger); err != nil {
 				return err
 			}
-			return serve(cmd.Context(), cfg, logger, level, reload)
+			return serve(cmd.Context(), broker.Options{
+				Config: cfg, Version: cli.BuildVersion(), Logger: logger, LogLevel: level, Reload: reload, JAAS: sources.JAAS(),
+			})
 		},
 	}
 	source.Register(cmd)
@@ -57,10 +59,11 @@ SIGHUP reloads certificates, secrets and log.level. Other settings need a restar
 }
 
 // serve runs a node until ctx ends.
-func serve(ctx context.Context, cfg *configs.Config, logger *slog.Logger, level *broker.LogLevel, reload <-chan struct{}) error {
+func serve(ctx context.Context, opt broker.Options) error {
+	cfg, logger := opt.Config, opt.Logger
 	logger.Info("cordwood starts", "version", cli.BuildVersion(), "node", cfg.Node.ID, "cluster", cfg.Cluster.Name, "dir", cfg.Node.DataDir)
 	applyMemoryLimit(cfg, containerMemory(), logger)
-	b, err := broker.New(broker.Options{Config: cfg, Version: cli.BuildVersion(), Logger: logger, LogLevel: level, Reload: reload})
+	b, err := broker.New(opt)
 	if err != nil {
 		return err
 	}
