@@ -2,6 +2,9 @@ module cordwood
 
 go 1.26.0
 
+// Java's truststores hold CAs with negative serial numbers, and one of them would make the whole file unreadable.
+godebug x509negativeserial=1
+
 // raft and memberlist require go-metrics v0.7.0. That version dropped the package go-metrics/compat, which raft-boltdb/v2 v2.3.1
 // imports, so without this replace the build fails. v0.6.1 has compat, and the same code otherwise.
 //

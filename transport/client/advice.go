@@ -143,7 +143,7 @@ var advice = map[string]Advice{
 		"Nothing is copied. A failover now would lose what the source has received since the last report.",
 		"start cordwood mirror run NAME, or read in its log why it cannot report", "cordwood mirror status", "mirror-status.md#silent-copier"},
 	MirrorStopped: {LevelRisk, "mirror", "with stopped partitions",
-		"These partitions are not copied until an operator decides, and may hold back all group offsets.",
+		"These partitions are not copied until an operator decides, and hold back the offsets of their groups.",
 		"cordwood mirror status NAME says what to do for each partition", "cordwood mirror status", "mirror-status.md#stopped-partitions"},
 	MirrorProblems: {LevelWarning, "problem", "reported by a mirror's copier",
 		"The copier keeps retrying. Until it succeeds, the copy is incomplete.",

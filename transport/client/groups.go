@@ -208,7 +208,7 @@ func (c *Client) retry(ctx context.Context, fn func(context.Context) error) erro
 	for {
 		err := fn(ctx)
 		var refused *kerr.Error
-		if err == nil || errors.As(err, &refused) && !refused.Retriable || !Pause(ctx, retryInterval) {
+		if err == nil || errors.As(err, &refused) && !refused.Retriable && !ConnectsTooOften(err) || !Pause(ctx, retryInterval) {
 			return err
 		}
 	}

@@ -104,6 +104,7 @@ const (
 	NoLogin          Mismatch = "it has no logins"
 	NeedsLogin       Mismatch = "it wants a login"
 	WrongPassword    Mismatch = "wrong user name or password"
+	RefusedByIAM     Mismatch = "it does not accept the AWS identity"
 	OtherMechanism   Mismatch = "it does not know this way to log in"
 )
 
@@ -125,6 +126,11 @@ func (e *SecurityError) Error() string {
 
 func (e *SecurityError) Unwrap() error { return e.Err }
 
+// ConnectsTooOften reports whether Amazon MSK has throttled a new connection. It sends a failed authentication, but a retry succeeds.
+func ConnectsTooOften(err error) bool {
+	return errors.Is(err, kerr.SaslAuthenticationFailed) && strings.Contains(err.Error(), "Too many connects")
+}
+
 // mismatch finds out whether a request failed because of how s and the node's listener differ. It returns nil for any other reason.
 func (s *Security) mismatch(ctx context.Context, address string, err error) error {
 	report := func(why Mismatch, detail string) error { return &SecurityError{address, why, detail, err} }
@@ -133,6 +139,10 @@ func (s *Security) mismatch(ctx context.Context, address string, err error) erro
 	var invalid x509.CertificateInvalidError
 	var record tls.RecordHeaderError
 	switch {
+	case ConnectsTooOften(err):
+		return nil
+	case errors.Is(err, kerr.SaslAuthenticationFailed) && s.AWS != nil:
+		return report(RefusedByIAM, strings.Trim(strings.Replace(err.Error(), kerr.SaslAuthenticationFailed.Error(), "", 1), ": "))
 	case errors.Is(err, kerr.SaslAuthenticationFailed):
 		return report(WrongPassword, "")
 	case errors.Is(err, kerr.IllegalSaslState):

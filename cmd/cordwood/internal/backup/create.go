@@ -118,6 +118,7 @@ func (c *creation) describe(ctx context.Context) (err error) {
 	if len(c.topics) == 0 {
 		return fmt.Errorf("%w: no topic is selected, or ACLs hide them all", ErrRefused)
 	}
+	c.warnings = append(c.warnings, logcopy.InternalWarnings(c.opt.Topics.String(), c.topics)...)
 	partitions := map[string]int32{}
 	for _, t := range c.topics {
 		partitions[t.Name] = t.Partitions

@@ -198,6 +198,16 @@ func (r *restoration) commitOffsets(ctx context.Context, claimed map[string]meta
 	if err != nil {
 		return err
 	}
+	ends := map[string]map[int32]int64{}
+	for name, t := range topics {
+		ends[name] = map[int32]int64{}
+		for n := range t.Partitions {
+			ends[name][int32(n)] = t.Partitions[n].End
+		}
+	}
+	for _, warning := range logcopy.OffsetWarnings(all, ends) {
+		r.warn("%s", warning)
+	}
 	for i := range all {
 		o := &all[i]
 		if end := topics[o.Topic].Partitions[o.Partition].End; o.Offset > end {

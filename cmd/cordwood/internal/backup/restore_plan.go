@@ -58,9 +58,22 @@ func (r *restoration) selectTopics() error {
 	for _, what := range r.m.Omitted {
 		r.warn("the backup lacks %s", what)
 	}
-	r.m.Topics = slices.DeleteFunc(r.m.Topics, func(t topic) bool { return !r.opt.Topics.Matches(t.Name) })
-	r.m.Offsets = slices.DeleteFunc(r.m.Offsets, func(o groupOffset) bool { return !r.opt.Topics.Matches(o.Topic) })
-	r.m.keepShareOffsets(r.opt.Topics.Matches)
+	selects := func(name string) bool {
+		return r.opt.Topics.Matches(name) && (!metadata.InternalTopic(name) || r.newName(name) != name)
+	}
+	var reserved string
+	for _, t := range r.m.Topics {
+		if r.opt.Topics.Matches(t.Name) && !selects(t.Name) {
+			reserved = fmt.Sprintf("topic %s: %s", t.Name, logcopy.ReservedName(t.Name))
+			r.result.Skipped = append(r.result.Skipped, reserved)
+		}
+	}
+	r.m.Topics = slices.DeleteFunc(r.m.Topics, func(t topic) bool { return !selects(t.Name) })
+	r.m.Offsets = slices.DeleteFunc(r.m.Offsets, func(o groupOffset) bool { return !selects(o.Topic) })
+	r.m.keepShareOffsets(selects)
+	if len(r.m.Topics) == 0 && reserved != "" {
+		return fmt.Errorf("%w: %s", ErrRefused, reserved)
+	}
 	if len(r.m.Topics) == 0 {
 		return fmt.Errorf("%w: no topic of backup %s is selected", ErrRefused, r.m.ID)
 	}

@@ -187,6 +187,7 @@ var mismatches = map[client.Mismatch]struct {
 	client.NoLogin:          {ExitUnauthorised, "omit --user, or connect to a SASL listener"},
 	client.NeedsLogin:       {ExitUnauthorised, "add --user NAME, or choose a profile that has one"},
 	client.WrongPassword:    {ExitUnauthorised, "a super user can set a new one: cordwood user password NAME"},
+	client.RefusedByIAM:     {ExitUnauthorised, "the keys must be current, and their IAM policy must allow kafka-cluster:Connect"},
 	client.OtherMechanism:   {ExitUnauthorised, "--mechanism chooses another one"},
 }
 

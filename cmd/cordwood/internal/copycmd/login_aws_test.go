@@ -8,7 +8,9 @@ import (
 	"fmt"
 	"io"
 	"net/url"
+	"os"
 	"strings"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -17,9 +19,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kfake"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/cmd/cordwood/internal/backup"
 	"cordwood/cmd/cordwood/internal/cli"
 	"cordwood/cmd/cordwood/internal/clitest"
 	"cordwood/cmd/cordwood/internal/kfaketest"
+	"cordwood/cmd/cordwood/internal/logcopy"
+	"cordwood/logstore/store"
 )
 
 // signedWith checks the payload of AWS_MSK_IAM, a presigned request in AWS's Signature Version 4.
@@ -46,9 +51,10 @@ func signedWith(secret string, payload []byte) bool {
 
 func TestSourceOnAmazonMSKGetsASignedRequest(t *testing.T) {
 	t.Setenv("AWS_REGION", "here") // franz-go reads it
-	msk, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.ListenFn(kfaketest.Listen))
+	msk, err := kfake.NewCluster(kfake.NumBrokers(3), kfake.SeedTopics(3, "t"), kfake.ListenFn(kfaketest.Listen))
 	require.NoError(t, err)
 	defer msk.Close()
+	var connects atomic.Int64
 	msk.Control(func(r kmsg.Request) (kmsg.Response, error, bool) {
 		msk.KeepControl()
 		switch req := r.(type) {
@@ -57,7 +63,9 @@ func TestSourceOnAmazonMSKGetsASignedRequest(t *testing.T) {
 		case *kmsg.SASLAuthenticateRequest:
 			resp := &kmsg.SASLAuthenticateResponse{Version: req.Version, SASLAuthBytes: []byte(`{"version":"2020_10_22"}`)}
 			if !signedWith("right", req.SASLAuthBytes) {
-				resp.ErrorCode = kerr.SaslAuthenticationFailed.Code
+				resp.ErrorCode, resp.ErrorMessage = kerr.SaslAuthenticationFailed.Code, new("[1]: Access denied")
+			} else if connects.Add(1)%2 == 1 {
+				resp.ErrorCode, resp.ErrorMessage = kerr.SaslAuthenticationFailed.Code, new("[2]: Too many connects")
 			}
 			return resp, nil, true
 		}
@@ -77,4 +85,25 @@ func TestSourceOnAmazonMSKGetsASignedRequest(t *testing.T) {
 	require.NoError(t, connect("right"))
 	require.ErrorIs(t, connect("wrong"), kerr.SaslAuthenticationFailed)
 	require.ErrorContains(t, connect(""), "AWS_MSK_IAM: set AWS_ACCESS_KEY_ID")
+	require.ErrorContains(t, connect("wrong"), "it does not accept the AWS identity: [1]: Access denied")
+
+	// Static keys come from the file alone: no service is asked for them.
+	keys := func(secret string) []byte {
+		return []byte("aws_access_key_id=id\naws_session_token=session\naws_secret_access_key=" + secret)
+	}
+	file := clitest.FileWith(t, "credentials", keys("old"))
+	a := &cli.App{Err: io.Discard, Timeout: time.Minute, Environ: []string{"AWS_SHARED_CREDENTIALS_FILE=" + file}}
+	a.Login.CommandConfig = from.commandConfig
+	_, err = a.Connect(t.Context())
+	require.ErrorContains(t, err, "Access denied")
+	require.NoError(t, os.WriteFile(file, keys("right"), 0o600))
+	c, err := a.Connect(t.Context())
+	require.NoError(t, err)
+	defer c.Close()
+
+	dir, err := store.Open(t.TempDir(), store.Options{Timeout: time.Minute})
+	require.NoError(t, err)
+	job := &backup.Job{Store: dir, Parallel: 1, Meter: new(logcopy.Meter)}
+	_, err = job.Create(t.Context(), logcopy.NewConn(c, time.Minute), backup.CreateOptions{})
+	require.NoError(t, err, "every other connection is throttled")
 }

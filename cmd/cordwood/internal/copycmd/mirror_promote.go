@@ -158,6 +158,12 @@ func (v *mirrorFailoverView) Table(w io.Writer, _ bool) {
 	} else {
 		_, _ = fmt.Fprintf(w, "groups resume at their offsets of %s\n", v.OffsetsAt.Format(time.RFC3339))
 	}
+	for _, p := range v.Partitions {
+		if p.Stopped != "" {
+			_, _ = fmt.Fprintln(w, "a group that only wrote to a stopped topic may resume after input whose output is missing: rewind it")
+			break
+		}
+	}
 	for _, problem := range v.Problems {
 		_, _ = fmt.Fprintln(w, "the copier reported:", problem)
 	}

@@ -9,6 +9,7 @@ import (
 	"errors"
 	"fmt"
 	"slices"
+	"strings"
 	"unicode"
 
 	"github.com/pavlo-v-chernykh/keystore-go/v4"
@@ -74,6 +75,9 @@ func pair(key any, certificates []*x509.Certificate) (tls.Certificate, error) {
 // pkcs12Certificates also accepts a keystore, which often serves as the truststore too.
 func pkcs12Certificates(data []byte, password string) ([]*x509.Certificate, error) {
 	certificates, err := pkcs12.DecodeTrustStore(data, password)
+	if err != nil && strings.Contains(err.Error(), "no MAC in data") { // Java's own cacerts has none, and opens with any password
+		certificates, err = pkcs12.DecodeTrustStore(data, "")
+	}
 	if err == nil {
 		return certificates, nil
 	}

@@ -69,3 +69,12 @@ func (s ACLScope) Select(acls []access.Rule, topics map[string]string, groups []
 	slices.SortFunc(selected, access.Compare)
 	return slices.Compact(selected), omitted, nil
 }
+
+// AccessRules returns the ACLs that match a filter.
+func (c *Conn) AccessRules(ctx context.Context, filter access.Filter) (acls []access.Rule, err error) {
+	err = c.retryThrottled(ctx, func() (err error) {
+		acls, err = c.Client.AccessRules(ctx, filter)
+		return err
+	})
+	return acls, err
+}

@@ -68,6 +68,7 @@ func retry(ctx context.Context, timeout time.Duration, request func(context.Cont
 		cancel()
 		var kafka *kerr.Error
 		switch {
+		case client.ConnectsTooOften(err):
 		case err == nil, errors.As(err, &kafka) && (!kafka.Retriable || kafka == kerr.CorruptMessage):
 			return err
 		case !errors.Is(err, ErrTopicGone):
@@ -90,6 +91,16 @@ func retry(ctx context.Context, timeout time.Duration, request func(context.Cont
 // Retry repeats a request until it succeeds, Kafka's error is final or the connection's timeout is over.
 func (c *Conn) Retry(ctx context.Context, request func(context.Context) error) error {
 	return retry(ctx, c.timeout, request)
+}
+
+// retryThrottled repeats a request only while its connection is throttled.
+func (c *Conn) retryThrottled(ctx context.Context, request func() error) error {
+	for began := time.Now(); ; {
+		err := request()
+		if !client.ConnectsTooOften(err) || time.Since(began) > c.timeout || !client.Pause(ctx, retryInterval) {
+			return err
+		}
+	}
 }
 
 // atLeader retries a request at the leader of p. The request may move megabytes over a slow link, so it has no time limit of its own: it

@@ -34,9 +34,9 @@ type Topic struct {
 // Partition returns one of the topic's partitions.
 func (t *Topic) Partition(n int) Partition { return Partition{t.Name, t.ID, int32(n)} }
 
-// BrokerTopic reports whether a topic belongs to the broker itself.
+// BrokerTopic reports whether a topic belongs to the broker itself, in Kafka too.
 func BrokerTopic(name string) bool {
-	return metadata.InternalTopic(name) || name == "__remote_log_metadata"
+	return metadata.InternalTopic(name) && name != metadata.AuditTopic || name == "__remote_log_metadata"
 }
 
 // Topics returns the cluster id and the selected topics, by name. The broker's own topics are never selected.

@@ -62,7 +62,12 @@ func (c *Conn) Quotas(ctx context.Context) ([]client.Quota, error) {
 	if !versions.Supports(kmsg.DescribeClientQuotas) {
 		return nil, ErrNoQuotaAPI
 	}
-	return c.Client.Quotas(ctx)
+	var quotas []client.Quota
+	err = c.retryThrottled(ctx, func() (err error) {
+		quotas, err = c.Client.Quotas(ctx)
+		return err
+	})
+	return quotas, err
 }
 
 // sendFetch sends a Fetch request. A broker with an inter.broker.protocol.version below 2.8 has no topic ids, although it advertises the

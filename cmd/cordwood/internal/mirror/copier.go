@@ -103,6 +103,7 @@ type findings struct {
 	problems []error
 	// unmirrored names a source topic or partition that the target lacks. It may hold a stream processor's output, so group offsets wait.
 	unmirrored string
+	recreated  []string // topics that have stopped because their source was deleted and created again
 }
 
 func (f *findings) add(errs ...error) {
@@ -141,6 +142,7 @@ func (c *copier) round(ctx context.Context, n int) error {
 	}
 	c.configure(ctx, source, n%settingsRounds == 0, &found)
 	m := c.measure(ctx, source)
+	found.add(m.unmeasured())
 	c.startComparison(ctx)
 	c.commitOffsets(ctx, snapshot, m, &found)
 	found.add(c.followLogStarts(ctx, m))

@@ -140,7 +140,7 @@ func (c *checker) check(ctx context.Context, user string) error {
 	c.checkTargetPermissions(ctx, user, groups)
 	c.checkAccess(ctx, names, groups)
 	c.checkClients(ctx)
-	c.plan.Warnings = append(c.plan.Warnings, c.hiddenWarnings(ctx)...)
+	c.plan.Warnings = slices.Concat(c.plan.Warnings, c.hiddenWarnings(ctx), c.reservedWarnings(ctx))
 	return ctx.Err()
 }
 

@@ -24,7 +24,9 @@ func (c *copier) discover(ctx context.Context, source map[string]logcopy.Topic, 
 		now, exists := source[stored.Source]
 		recreated := exists && now.ID != stored.SourceID
 		gone := c.noteMissing(name, !exists || recreated, recreated)
-		if recreated || !exists && (!gone || found.unmirrored == "" && !c.Source.Deleted(ctx, stored.Source)) {
+		if recreated && gone {
+			found.recreated = append(found.recreated, name)
+		} else if recreated || !exists && (!gone || found.unmirrored == "" && !c.Source.Deleted(ctx, stored.Source)) {
 			found.unmirrored = cmp.Or(found.unmirrored, name)
 		}
 		if !exists || recreated || int(now.Partitions) <= len(stored.Partitions) {

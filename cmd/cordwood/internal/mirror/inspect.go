@@ -12,16 +12,17 @@ import (
 
 // inspection compares the topics to promote with their sources. It trusts nothing that the copier has reported, except its stops.
 type inspection struct {
-	names     []string
-	ends      map[logcopy.Partition]int64 // of the target
-	deleted   map[logcopy.Partition]int64 // the source's log start offsets that are above the target's
-	offsets   []logcopy.GroupOffset       // of the source, under the local names
-	blockers  []error
-	lasting   []error // the blockers that remain when all clients have left the source
-	warnings  []error
-	differing []error // groups whose offsets here are not yet, or will never be, the source's
-	permanent bool    // waiting will not help
-	partial   bool    // a leader did not respond
+	names      []string
+	ends       map[logcopy.Partition]int64 // of the target
+	sourceEnds map[logcopy.Partition]int64 // under the source's names, where they are known
+	deleted    map[logcopy.Partition]int64 // the source's log start offsets that are above the target's
+	offsets    []logcopy.GroupOffset       // of the source, under the local names
+	blockers   []error
+	lasting    []error // the blockers that remain when all clients have left the source
+	warnings   []error
+	differing  []error // groups whose offsets here are not yet, or will never be, the source's
+	permanent  bool    // waiting will not help
+	partial    bool    // a leader did not respond
 }
 
 func (i *inspection) block(format string, args ...any) {
@@ -78,7 +79,11 @@ func (l *Link) inspectLogs(ctx context.Context, i *inspection, names []string) {
 		epochs[n] = &logcopy.EpochEnd{Item: logcopy.Item{Partition: source[n]}, Epoch: max(0, l.stateOf(p).SourceEpoch)}
 	}
 	l.Source.EpochEnds(ctx, epochs)
+	i.sourceEnds = map[logcopy.Partition]int64{}
 	for n, p := range target {
+		if sourceEnds[n].Err == nil {
+			i.sourceEnds[source[n]] = sourceEnds[n].Offset
+		}
 		stored, end := l.stateOf(p), ends[n].Offset
 		valid, err := stillValid(epochs[n], sourceStarts[n], end)
 		err = cmp.Or(err, sourceEnds[n].Err, sourceStable[n].Err, sourceStarts[n].Err)

@@ -83,9 +83,12 @@ func (v *inventory) addTopics(ctx context.Context, selects func(string) bool, re
 		v.add("topic", "", VerdictFailed, "source: %v", err)
 	}
 	for _, t := range others {
-		if deletedHere(t.Name) {
+		switch {
+		case deletedHere(t.Name):
 			v.add("topic", names[t.Name], VerdictDifferent, "it was promoted, and then deleted here")
-		} else {
+		case v.needsRename(t.Name):
+			v.add("topic", t.Name, VerdictLeftOut, "%s", logcopy.ReservedName(t.Name))
+		default:
 			v.add("topic", t.Name, VerdictLeftOut, "by --topics or --exclude")
 		}
 	}

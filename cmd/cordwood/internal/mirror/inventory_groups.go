@@ -7,10 +7,11 @@ import (
 	"slices"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
+	"cordwood/transport/client"
 )
 
 // offsetSeverity orders the verdicts on the offsets of a group, which gets the last that applies.
-var offsetSeverity = []Verdict{VerdictNotComparable, VerdictLeftOut, VerdictEqual, VerdictLagging, VerdictDifferent}
+var offsetSeverity = []Verdict{VerdictNotComparable, VerdictLeftOut, VerdictEqual, VerdictLagging, VerdictFailed, VerdictDifferent}
 
 // addGroups adds an item for each group of the source.
 func (v *inventory) addGroups(ctx context.Context, records []*TopicComparison, running bool) {
@@ -31,6 +32,7 @@ func (v *inventory) addGroups(ctx context.Context, records []*TopicComparison, r
 		groups[g.Name] = Item{"group", g.Name, VerdictNotComparable, "it has no committed offsets"}
 	}
 	c := newOffsetComparison(here, records, running)
+	c.ends = v.promotedEnds(ctx, records)
 	for _, o := range there {
 		verdict, detail := c.compare(o)
 		if slices.Index(offsetSeverity, verdict) > slices.Index(offsetSeverity, groups[o.Group].Verdict) {
@@ -47,6 +49,24 @@ func (v *inventory) addGroups(ctx context.Context, records []*TopicComparison, r
 	}
 }
 
+// promotedEnds returns the high watermarks of the promoted topics here, by name and partition. They must be read after the group offsets.
+func (v *inventory) promotedEnds(ctx context.Context, records []*TopicComparison) map[client.TopicPartition]int64 {
+	var names []string
+	for _, t := range records {
+		if t.Promoted && v.State.Topics[t.Name] != nil {
+			names = append(names, t.Name)
+		}
+	}
+	_, partitions := v.partitions(names)
+	ends := map[client.TopicPartition]int64{}
+	for _, end := range bounds(ctx, v.Target, partitions, logcopy.HighWatermark) {
+		if end.Err == nil {
+			ends[client.TopicPartition{Topic: end.Topic, Partition: end.Number}] = end.Offset
+		}
+	}
+	return ends
+}
+
 type groupPartition struct {
 	group, topic string
 	partition    int32
@@ -56,8 +76,9 @@ type groupPartition struct {
 // offsetComparison judges the source's group offsets.
 type offsetComparison struct {
 	target  map[groupPartition]int64
-	topics  map[string]*TopicComparison // by source name
-	running bool                        // a copier reports
+	topics  map[string]*TopicComparison     // by source name
+	ends    map[client.TopicPartition]int64 // see promotedEnds
+	running bool                            // a copier reports
 }
 
 func newOffsetComparison(target []logcopy.GroupOffset, records []*TopicComparison, running bool) *offsetComparison {
@@ -86,7 +107,12 @@ func (c *offsetComparison) compare(o logcopy.GroupOffset) (_ Verdict, detail str
 		lowest = min(lowest, t.Partitions[o.Partition].End+t.Partitions[o.Partition].Lag)
 	}
 	ahead := committed && have > o.Offset
+	end, endKnown := c.ends[client.TopicPartition{Topic: t.Name, Partition: o.Partition}]
 	switch {
+	case committed && endKnown && have > end:
+		return VerdictDifferent, fmt.Sprintf("%s, beyond the log end %d", detail, end)
+	case ahead && t.Promoted && !endKnown:
+		return VerdictFailed, detail + ", and the log end is unknown"
 	case ahead && t.Promoted: // its consumers have moved here
 		return VerdictEqual, ""
 	case ahead:

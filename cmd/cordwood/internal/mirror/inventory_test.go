@@ -8,6 +8,7 @@ import (
 
 	"cordwood/cmd/cordwood/internal/logcopy"
 	"cordwood/fsm/access"
+	"cordwood/transport/client"
 )
 
 func TestVerdictsOnGroupOffsets(t *testing.T) {
@@ -24,6 +25,8 @@ func TestVerdictsOnGroupOffsets(t *testing.T) {
 		"behind without a copier":       {source: 5, target: 4, want: VerdictDifferent},
 		"ahead before the promotion":    {source: 5, target: 6, running: true, want: VerdictDifferent},
 		"ahead after the promotion":     {source: 5, target: 6, promoted: true, want: VerdictEqual},
+		"beyond the log end":            {source: 5, target: 13, promoted: true, want: VerdictDifferent},
+		"at the grown log end":          {source: 5, target: 12, promoted: true, want: VerdictEqual},
 		"behind after the promotion":    {source: 5, target: 4, promoted: true, running: true, want: VerdictDifferent},
 		"missing at offset 0, promoted": {source: 0, target: none, promoted: true, want: VerdictDifferent},
 	} {
@@ -32,8 +35,9 @@ func TestVerdictsOnGroupOffsets(t *testing.T) {
 			target = append(target, logcopy.GroupOffset{Group: "g", Topic: "new", Offset: c.target})
 		}
 		topic := &TopicComparison{Name: "new", Source: "old", Promoted: c.promoted, Partitions: []PartitionComparison{{End: 10}}}
-		got, _ := newOffsetComparison(target, []*TopicComparison{topic}, c.running).
-			compare(logcopy.GroupOffset{Group: "g", Topic: "old", Offset: c.source})
+		comparison := newOffsetComparison(target, []*TopicComparison{topic}, c.running)
+		comparison.ends = map[client.TopicPartition]int64{{Topic: "new"}: 12}
+		got, _ := comparison.compare(logcopy.GroupOffset{Group: "g", Topic: "old", Offset: c.source})
 		require.Equal(t, c.want, got, name)
 	}
 }

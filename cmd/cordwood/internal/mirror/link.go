@@ -131,6 +131,36 @@ func (l *Link) sourceNames(names []string) (source []string) {
 
 // selector returns a test for the source topics that the mirror has or should have.
 func (l *Link) selector() (func(source string) bool, error) {
+	matches, err := l.matcher()
+	return func(name string) bool { return matches(name) && !l.needsRename(name) }, err
+}
+
+// needsRename reports whether a source topic has a name that this cluster reserves, and no other.
+func (l *Link) needsRename(source string) bool {
+	return metadata.InternalTopic(source) && l.localName(source) == source && l.localNames()[source] == ""
+}
+
+// reservedWarnings names the topics that match the mirror's patterns, and are left out for their names.
+func (l *Link) reservedWarnings(ctx context.Context) []string {
+	matches, err := l.matcher()
+	if err != nil {
+		return []string{err.Error()}
+	}
+	_, topics, err := l.Source.Topics(ctx, func(name string) bool { return metadata.InternalTopic(name) && matches(name) })
+	if err != nil {
+		return []string{fmt.Sprintf("the topics with reserved names are unknown: source: %v", err)}
+	}
+	warnings := logcopy.InternalWarnings(l.State.Spec.Topics, topics)
+	for _, t := range topics {
+		if l.needsRename(t.Name) {
+			warnings = append(warnings, fmt.Sprintf("topic %s is left out: %s", t.Name, logcopy.ReservedName(t.Name)))
+		}
+	}
+	return warnings
+}
+
+// matcher is selector, but includes the topics that need a new name.
+func (l *Link) matcher() (func(source string) bool, error) {
 	spec, known := &l.State.Spec, l.localNames()
 	topics, err := logcopy.NewSelection(spec.Topics)
 	if err != nil {

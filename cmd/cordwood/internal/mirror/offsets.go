@@ -1,9 +1,12 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"fmt"
+	"maps"
 	"slices"
+	"strings"
 	"sync"
 	"time"
 
@@ -27,6 +30,7 @@ type snapshot struct {
 	offsets    []logcopy.GroupOffset
 	at         time.Time // zero if some groups are missing
 	watermarks map[*partition]*logcopy.Listed
+	heldBy     string // the stopped partition or topic for which groups were left out
 }
 
 // readOffsets takes a snapshot, unless one is pending: replacing that would starve a mirror that is always a little behind.
@@ -70,7 +74,9 @@ func (c *copier) commitOffsets(ctx context.Context, s *snapshot, m *measurement,
 		for i, p := range m.partitions {
 			s.watermarks[p] = m.watermarks[i]
 		}
+		c.leaveOutStopped(s, m, found)
 	}
+	m.heldBy = s.heldBy
 	if holder, hopeless := c.holdsBack(s, m); holder != nil {
 		if m.heldBy = holder.target.String(); !hopeless && len(s.offsets) > 0 {
 			c.offsets.pending = s
@@ -103,6 +109,37 @@ func (c *copier) commitOffsets(ctx context.Context, s *snapshot, m *measurement,
 	if len(outcome.failed)+len(shared.failed) == 0 {
 		m.offsetsAt = s.at
 	}
+}
+
+// leaveOutStopped removes the stopped topics from a new snapshot, with the groups that are known to use them. A stop lasts until an
+// operator decides, and all other groups would repeat that much after a failover.
+func (c *copier) leaveOutStopped(s *snapshot, m *measurement, found *findings) {
+	stopped := map[string]string{} // what to report, by source topic
+	for _, name := range found.recreated {
+		if t := c.State.Topics[name]; t != nil {
+			stopped[t.Source] = name
+		}
+	}
+	c.mu.Lock()
+	for _, p := range m.partitions {
+		if p.stop != nil && stopped[p.source.Topic] == "" {
+			stopped[p.source.Topic] = p.target.String()
+		}
+	}
+	c.mu.Unlock()
+	maps.DeleteFunc(s.watermarks, func(p *partition, _ *logcopy.Listed) bool { return stopped[p.source.Topic] != "" })
+
+	held := map[string]bool{}
+	for _, topic := range slices.Sorted(maps.Keys(stopped)) {
+		for _, o := range s.offsets {
+			if o.Topic == topic || strings.HasPrefix(topic, o.Group+"-") { // Kafka Streams names its topics after its group
+				held[o.Group] = true
+				s.heldBy = cmp.Or(s.heldBy, stopped[topic])
+				s.at = time.Time{}
+			}
+		}
+	}
+	s.offsets = slices.DeleteFunc(s.offsets, func(o logcopy.GroupOffset) bool { return held[o.Group] })
 }
 
 // holdsBack returns a partition that has not reached the snapshot's watermark, or nil. hopeless means that waiting will not help.

@@ -62,6 +62,7 @@ type partition struct {
 	skipTo      int64 // the source's log start offset, while the gap below it is being skipped
 
 	sourceStart   int64 // log start offset in the latest fetch; never above end
+	sourceEnd     int64 // high watermark in the latest fetch or measurement
 	acceptedBelow int64
 
 	syncedAt    time.Time // the target has all that the source had at this time
@@ -142,7 +143,7 @@ func (p *partition) fetched(f *logcopy.Fetched, began, now time.Time) (chunk log
 	if p.goalAt.IsZero() {
 		p.goal, p.goalAt = f.HighWatermark, began
 	}
-	chunk = f.Chunk
+	chunk, p.sourceEnd = f.Chunk, max(p.sourceEnd, f.HighWatermark)
 	if p.unserved = chunk.End == chunk.From && f.HighWatermark > chunk.From; p.unserved {
 		return chunk, false
 	}

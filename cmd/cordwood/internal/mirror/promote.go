@@ -89,7 +89,7 @@ func (l *Link) promote(ctx context.Context, opt PromoteOptions) (*Promotion, err
 	if err != nil {
 		return nil, err
 	}
-	warnings = slices.Concat(warnings, differing, l.hiddenWarnings(ctx))
+	warnings = slices.Concat(warnings, differing, l.hiddenWarnings(ctx), l.reservedWarnings(ctx), settled.offsetWarnings())
 	result := &Promotion{Topics: append([]string{}, settled.names...), DryRun: opt.DryRun, Groups: len(groupsOf(settled.offsets)),
 		Warnings: append([]string{}, slices.Concat(warnings, problemTexts(settled.warnings))...)}
 	if opt.DryRun || len(settled.names) == 0 {
@@ -112,7 +112,9 @@ func (l *Link) promote(ctx context.Context, opt PromoteOptions) (*Promotion, err
 	case len(last.blockers) > 0:
 		return nil, &BlockedError{last.blockers}
 	case !last.equals(settled):
-		return nil, &BlockedError{[]error{errSourceActive}}
+		active := sourceActivity{previous: settled}
+		active.observe(last)
+		return nil, &BlockedError{append(active.blockers(), errSourceActive)}
 	}
 	opt.Meter.Begin("promoting", 0)
 	return result, l.Target.Promote(ctx, claimed)
@@ -123,20 +125,23 @@ var errSourceActive = errors.New("records or group offsets are still being writt
 // awaitSettled returns an inspection without blockers that has not changed for opt.Settle.
 func (l *Link) awaitSettled(ctx context.Context, opt PromoteOptions) (*inspection, error) {
 	var first *inspection
+	var active sourceActivity
 	for deadline, since := time.Now().Add(opt.Wait), time.Now(); ; {
 		now, err := l.inspect(ctx, opt.Topics)
-		switch {
-		case err != nil:
+		if err != nil {
 			return nil, err
+		}
+		active.observe(now)
+		switch {
 		case len(now.blockers) == 0 && (opt.DryRun || len(now.names) == 0):
 			return now, nil
 		case len(now.blockers) > 0 && (opt.DryRun || now.permanent || time.Now().After(deadline)):
-			return nil, &BlockedError{now.blockers}
+			return nil, &BlockedError{append(active.blockers(), now.blockers...)}
 		case len(now.blockers) > 0:
 			first = nil
 			opt.Meter.Begin("waiting: "+now.blockers[0].Error(), 0)
 		case first != nil && !now.equals(first) && time.Now().After(deadline):
-			return nil, &BlockedError{[]error{errSourceActive}}
+			return nil, &BlockedError{append(active.blockers(), errSourceActive)}
 		case first == nil || !now.equals(first):
 			first, since = now, time.Now()
 			opt.Meter.Begin(fmt.Sprintf("checking that the source stays idle for %s", opt.Settle), 0)
@@ -193,6 +198,17 @@ func (l *Link) finishCopy(ctx context.Context, settled *inspection) (warnings []
 
 func (i *inspection) equals(other *inspection) bool {
 	return maps.Equal(i.ends, other.ends) && slices.Equal(i.offsets, other.offsets)
+}
+
+func (i *inspection) offsetWarnings() []string {
+	ends := map[string]map[int32]int64{}
+	for p, end := range i.ends {
+		if ends[p.Topic] == nil {
+			ends[p.Topic] = map[int32]int64{}
+		}
+		ends[p.Topic][p.Number] = end
+	}
+	return logcopy.OffsetWarnings(i.offsets, ends)
 }
 
 // logStarts returns the log start offsets that the target has yet to follow, with the current import epochs.

@@ -88,6 +88,8 @@ func (c *copier) partitionUpdates(m *measurement, found *findings) (
 		progress := stored
 		if i, measured := index[p]; m != nil {
 			progress = p.progress(m, i, measured, stored.Lag)
+		} else if seen := p.unmeasuredLag(stored.Lag); seen > stored.Lag {
+			progress = metadata.MirrorProgress{Behind: true, Lag: seen, SyncedAt: toMillis(p.syncedAt)}
 		}
 		if lag += progress.Lag; progress != stored {
 			u.Progress = &progress
@@ -109,8 +111,11 @@ func (c *copier) partitionUpdates(m *measurement, found *findings) (
 
 // progress compares the partition with item i of a measurement, if that covers it.
 func (p *partition) progress(m *measurement, i int, measured bool, lastLag int64) metadata.MirrorProgress {
+	if measured && m.watermarks[i].Err == nil {
+		p.sourceEnd = m.watermarks[i].Offset
+	}
 	if !measured || m.watermarks[i].Err != nil || m.ends[i].Err != nil {
-		return metadata.MirrorProgress{Behind: true, Lag: lastLag, SyncedAt: toMillis(p.syncedAt)}
+		return metadata.MirrorProgress{Behind: true, Lag: p.unmeasuredLag(lastLag), SyncedAt: toMillis(p.syncedAt)}
 	}
 	if p.holds(m.ends[i].Offset, m.watermarks[i]) {
 		p.syncedAt = later(p.syncedAt, m.at)
@@ -118,6 +123,26 @@ func (p *partition) progress(m *measurement, i int, measured bool, lastLag int64
 	}
 	copied := max(m.ends[i].Offset, p.sourceStart, p.skipTo) // offsets below the source's log start are never copied
 	return metadata.MirrorProgress{Behind: true, Lag: max(0, m.watermarks[i].Offset-copied), SyncedAt: toMillis(p.syncedAt)}
+}
+
+// unmeasuredLag returns the lag as far as fetches and imports have shown it. Throttling lets measurements time out.
+func (p *partition) unmeasuredLag(lastLag int64) int64 {
+	endKnown := p.synced || p.end > 0
+	if !endKnown || p.sourceEnd == 0 {
+		return lastLag
+	}
+	return max(0, p.sourceEnd-max(p.end, p.sourceStart, p.skipTo))
+}
+
+// unmeasured returns a problem if the source has not reported all high watermarks.
+func (m *measurement) unmeasured() error {
+	for _, watermark := range m.watermarks {
+		if watermark.Err != nil {
+			return fmt.Errorf("the lag may be higher than shown: the source, which may be throttling, has not reported the end of %s: %w",
+				watermark.Partition, watermark.Err)
+		}
+	}
+	return nil
 }
 
 func (c *copier) strandedUpdates(m *measurement) (updates []metadata.MirrorTopicUpdate) {
