@@ -79,6 +79,11 @@ func TestCommandsPageHasEveryFlagAndDefaultOfTheHelp(t *testing.T) {
 			if name == "--help" {
 				continue
 			}
+			section := section
+			if c.InheritedFlags().Lookup(name[2:]) != nil && c.LocalFlags().Lookup(name[2:]) == nil { // listed once, with the parent
+				_, section, _ = strings.Cut(page, "## `"+c.Parent().CommandPath()+"`")
+				section, _, _ = strings.Cut(section, "\n## ")
+			}
 			row := regexp.MustCompile("(?m)^\\| `(?:-\\w, )?" + name + "[ `\\[].*").FindString(section)
 			require.NotEmpty(t, row, "%s %s", c.CommandPath(), name)
 			if fallback != "" && fallback != "-1" { // -1 stands for a default in words

@@ -4,6 +4,7 @@ import (
 	"slices"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 )
 
 // commandGroups are the sections of cordwood --help. A command that none of them names is listed as additional.
@@ -44,10 +45,10 @@ Examples:
   {{rpad .Name .NamePadding}} {{.Short}}
 {{- end}}
 {{- end}}
-{{- if .HasAvailableLocalFlags}}
+{{- with flagUsages .}}
 
 Flags:
-{{.LocalFlags.FlagUsages | trimTrailingWhitespaces}}
+{{. | trimTrailingWhitespaces}}
 {{- end}}
 
 {{if .HasParent -}}
@@ -95,7 +96,19 @@ func onlyHoldsCommands(cmd *cobra.Command) bool {
 	return cmd.HasSubCommands() && (!cmd.HasParent() || len(ownFlags(cmd)) == 0)
 }
 
+// flagUsages describes a command's own flags, and those that it inherits from other commands than the root.
+func flagUsages(cmd *cobra.Command) string {
+	flags := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
+	flags.SortFlags = cmd.Flags().SortFlags
+	flags.AddFlagSet(cmd.LocalFlags())
+	for parent := cmd.Parent(); parent != nil && parent.HasParent(); parent = parent.Parent() {
+		flags.AddFlagSet(parent.PersistentFlags())
+	}
+	return flags.FlagUsages()
+}
+
 func init() { // cobra keeps these in a global map without a lock
 	cobra.AddTemplateFunc("commandSections", commandSections)
+	cobra.AddTemplateFunc("flagUsages", flagUsages)
 	cobra.AddTemplateFunc("onlyHoldsCommands", onlyHoldsCommands)
 }

@@ -149,7 +149,9 @@ func TestScriptsAuthenticate(t *testing.T) {
 	n := serveSecured(t, "enforce")
 	const jaas = "sasl.jaas.config=org.apache.kafka.common.security.scram.ScramLoginModule required username='admin' password='secret';\n"
 	secure := "security.protocol=SASL_SSL\nsasl.mechanism=SCRAM-SHA-512\n" + jaas +
-		"ssl.truststore.type=PEM\nssl.truststore.location=" + n.ca + "\n"
+		"ssl.truststore.type=PEM\nssl.truststore.location=" + n.ca + "\n" +
+		"retries=3\nbatch.size=1\nmax.poll.records=1\nschema.registry.url=x\nretry.backoff.ms=0\nmax.request.size=2000000000\n" +
+		"ssl.protocol=TLSv1.2\nssl.enabled.protocols=TLSv1.2,TLSv1.3\nsasl.kerberos.service.name=kafka\n"
 	to := func(configFlag, text string) string {
 		return " --bootstrap-server " + n.secure + " " + configFlag + " " + clitest.FileWith(t, "client.properties", []byte(text))
 	}

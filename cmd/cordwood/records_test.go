@@ -92,7 +92,7 @@ func testLargeRecord(t *testing.T, node string) {
 	value := strings.Repeat("x", 2<<20)
 	line := `{"value":"` + value + `"}`
 	require.Zero(t, cordwood(t, node, "", "topic", "create", "large", "-p", "1", "-r", "1").code)
-	require.Contains(t, cordwood(t, node, value, "produce", "large").err, "with --input json")
+	require.Contains(t, cordwood(t, node, value, "produce", "large").err, "raise max.message.bytes")
 	require.Contains(t, cordwood(t, node, line, "produce", "large", "--input", "json").err, "raise max.message.bytes")
 	require.Zero(t, cordwood(t, node, "", "topic", "alter", "large", "-c", "max.message.bytes=3MiB").code)
 	require.Zero(t, cordwood(t, node, line, "produce", "large", "--input", "json").code)

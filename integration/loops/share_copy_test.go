@@ -30,6 +30,7 @@ func TestBackupCarriesShareGroups(t *testing.T) {
 	source, target, dir := e2e.Start(t, 1, harness.Options{}).Endpoint, e2e.Start(t, 1, harness.Options{}).Endpoint, t.TempDir()
 	startQueue(t, source)
 	source.CLIf("backup create %s", dir).RequireExit(0)
+	require.Equal(t, "1\n3\n", source.CLIf("consume jobs --share-group workers --peek").RequireExit(0).Stdout)
 	source.CLIf("backup verify %s", dir).RequireExit(0)
 
 	require.Contains(t, target.CLIf("backup restore %s --rename dlq.jobs=dlq.old", dir).RequireExit(0).Output(), "1 group")

@@ -40,6 +40,8 @@ func TestMirrorSourceWithShareGroup(t *testing.T) {
 	m.refusesPromotion("group workers still has members on the source")
 	worker.Close()
 	awaitEmptyQueue(t, m.source, "workers")
+	require.Equal(t, "1\n3\n", m.source.CLIf("consume jobs --share-group workers --acknowledge release -e").RequireExit(0).Stdout)
+	awaitEmptyQueue(t, m.source, "workers")
 	m.promote("")
 	require.Equal(t, []string{"exit 0"}, m.unexplained(""))
 	requireCopy(m.target)

@@ -112,7 +112,9 @@ func TestBlockedDeadLettersAreReportedAndReplayed(t *testing.T) {
 	c.CLIf("group set workers errors.deadletterqueue.copy.record.enable=true").RequireExit(0)
 	c.CLIf("consume jobs --share-group workers --acknowledge reject -e").RequireExit(0)
 	c.Send("jobs", 0, "d=3")
-	require.Equal(t, strings.Repeat("d=3\n", 5), c.CLIf("consume jobs --share-group workers --acknowledge release -e").RequireExit(0).Stdout)
+	for range 5 {
+		require.Equal(t, "d=3\n", c.CLIf("consume jobs --share-group workers --acknowledge release -e").RequireExit(0).Stdout)
+	}
 	c.CLIf("group set others errors.deadletterqueue.topic.name=dlq.jobs").RequireExit(0)
 	c.CLIf("consume jobs --share-group others --acknowledge reject -e").RequireExit(0)
 	require.Equal(t, "jobs/0:0\njobs/0:1\njobs/0:2\njobs/0:3\n", c.CLIf("group dead-letters workers -o name").RequireExit(0).Stdout)

@@ -8,6 +8,10 @@ timeout 100s sh -c 'until nc -z kafka 29092; do sleep 0.2; done'
 fails kafka-topics --zookeeper zookeeper:2181 --list # no broker is known yet
 cub kafka-ready -b kafka:29092 1 60
 kafka-topics --create --zookeeper zookeeper:2181 --topic old-style --partitions 4 --replication-factor 1
+kafka-topics --zookeeper=zookeeper:2181 --list
+fails kafka-topics --create --zookeeper second:2181 --topic misplaced
+cub kafka-ready -b kafka:29092 1 60
+kafka-topics --zookeeper second:2181 --list
 
 for probe in 'nc -z kafka PORT' 'nc -vz -w 9 kafka PORT' 'nc kafka PORT -z' 'timeout 9 nc -zw9 kafka PORT' 'nc -w 9 kafka PORT </dev/null' \
   '</dev/tcp/kafka/PORT' 'timeout 9 bash -c "echo >/dev/tcp/kafka/PORT"'; do

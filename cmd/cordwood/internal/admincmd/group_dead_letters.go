@@ -34,6 +34,8 @@ type deadLetter struct {
 	Status     string `json:"status,omitempty"`  // of a replay: replayed, copied, gone or failed
 	Message    string `json:"message,omitempty"` // why it is gone, or has failed
 
+	CopyOmitted string `json:"copyOmitted,omitempty"` // why the letter lacks the key and value that the group asked for
+
 	copyAt *recordPosition // of the letter, if it has the record's key or value
 }
 
@@ -64,6 +66,9 @@ func (v *deadLettersView) Table(w io.Writer, _ bool) {
 		text := cmp.Or(l.Status, cli.Dash(l.Reason))
 		if l.Message != "" {
 			text += ": " + l.Message
+		}
+		if l.CopyOmitted != "" {
+			text += " (no copy: " + l.CopyOmitted + ")"
 		}
 		fmt.Fprintf(w, "%s\t%d\t%d\t%s\t%s\t%s\n", l.Topic, l.Partition, l.Offset, cli.IntOrDash(l.Deliveries),
 			time.UnixMilli(l.Timestamp).UTC().Format(time.RFC3339), text)
@@ -122,7 +127,7 @@ A replay leaves the letters where they are. To skip those that were replayed bef
 }
 
 func deadLetters(ctx context.Context, a *cli.App, o deadLettersOptions) (cli.View, error) {
-	c, err := a.Connect(ctx, kgo.RecordDeliveryTimeout(max(a.Timeout, time.Second)))
+	c, err := a.Connect(ctx, replayTimeout(a))
 	if err != nil {
 		return nil, err
 	}
@@ -225,6 +230,7 @@ func parseDeadLetter(r *kgo.Record) (_ *deadLetter, ok bool) {
 	l := &deadLetter{
 		Topic: deadLetterField(r, "topic"), Partition: int32(number("partition", 32)), Offset: number("offset", 63),
 		Deliveries: number("delivery.count", 16), Reason: deadLetterField(r, "message"), Timestamp: r.Timestamp.UnixMilli(),
+		CopyOmitted: deadLetterField(r, "copy.omitted"),
 	}
 	if r.Key != nil || r.Value != nil {
 		l.copyAt = &recordPosition{r.Partition, r.Offset}

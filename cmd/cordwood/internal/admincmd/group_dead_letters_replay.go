@@ -7,7 +7,9 @@ import (
 	"maps"
 	"slices"
 	"strings"
+	"time"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/cmd/cordwood/internal/cli"
@@ -55,13 +57,15 @@ func replayDeadLetters(ctx context.Context, a *cli.App, c *client.Client, v *dea
 			originals.add(p, l.Offset, l)
 		}
 	}
-	replay(ctx, c, originals, v.ReplayedTo, letterReplayed)
+	large := &cli.LargeProducer{App: a, Options: []kgo.Opt{replayTimeout(a), kgo.ProducerBatchCompression(kgo.GzipCompression())}}
+	defer large.Close()
+	replay(ctx, c, large, originals, v.ReplayedTo, letterReplayed)
 	for _, l := range v.Letters {
 		if l.Status == letterGone && l.copyAt != nil {
 			copies.add(client.TopicPartition{Topic: v.Topic, Partition: l.copyAt.partition}, l.copyAt.offset, l)
 		}
 	}
-	replay(ctx, c, copies, v.ReplayedTo, letterCopied)
+	replay(ctx, c, large, copies, v.ReplayedTo, letterCopied)
 	missed := 0
 	for _, l := range v.Letters {
 		if l.Status == letterGone || l.Status == letterFailed {
@@ -74,8 +78,10 @@ func replayDeadLetters(ctx context.Context, a *cli.App, c *client.Client, v *dea
 	return v, nil
 }
 
+func replayTimeout(a *cli.App) kgo.Opt { return kgo.RecordDeliveryTimeout(max(a.Timeout, time.Second)) }
+
 // replay produces those of the sources that exist, and gives their letters the status done. A failure affects only its own partition.
-func replay(ctx context.Context, c *client.Client, sources replaySources, target, done string) {
+func replay(ctx context.Context, c *client.Client, large *cli.LargeProducer, sources replaySources, target, done string) {
 	partitions := slices.SortedFunc(maps.Keys(sources), func(a, b client.TopicPartition) int {
 		return cmp.Or(strings.Compare(a.Topic, b.Topic), cmp.Compare(a.Partition, b.Partition))
 	})
@@ -91,6 +97,9 @@ func replay(ctx context.Context, c *client.Client, sources replaySources, target
 				delete(pending, records[i].Offset)
 			}
 			for _, result := range c.ProduceSync(ctx, batch...) {
+				if r := result.Record; errors.Is(result.Err, kerr.MessageTooLarge) {
+					result.Err = large.Produce(ctx, &kgo.Record{Topic: target, Key: r.Key, Value: r.Value, Headers: r.Headers})
+				}
 				l := letters[result.Record]
 				l.Status, l.Message = done, ""
 				if result.Err != nil {

@@ -57,7 +57,12 @@ func writeShareNotes(w io.Writer, g *client.Group) {
 		}
 		fmt.Fprintln(w, ".")
 	}
+	warned := map[string]bool{}
 	for _, p := range g.Partitions {
+		if p.Share.DeadLetterWarning != "" && !warned[p.Topic] {
+			warned[p.Topic] = true
+			fmt.Fprintf(w, "In the dead letters of %s, %s.\n", p.Topic, p.Share.DeadLetterWarning)
+		}
 		if p.Share.DeadLetterError != "" {
 			fmt.Fprintf(w, "%s/%d cannot write %s: %s.\n", p.Topic, p.Partition, cli.Count(int(p.Share.Archiving), "dead letter"),
 				p.Share.DeadLetterError)

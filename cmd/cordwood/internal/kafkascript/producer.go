@@ -58,6 +58,7 @@ func buildProducer(a *arguments) (*Command, error) {
 }
 
 func (producer *Producer) configure(cmd *Command, p *properties) {
+	const maxRequestBytes = 1 << 30 // of the client library
 	cmd.Producer = producer
 	cmd.Timeout = p.millis("max.block.ms", time.Millisecond, defaultTimeout)
 	producer.Acks = map[string]int16{"all": -1, "-1": -1, "0": 0, "1": 1}[p.choice("acks", "all", "-1", "0", "1")]
@@ -65,7 +66,8 @@ func (producer *Producer) configure(cmd *Command, p *properties) {
 	producer.DeliveryTimeout = p.millis("delivery.timeout.ms", time.Second, 2*time.Minute)
 	cmd.Options = append(cmd.Options,
 		kgo.ProducerLinger(p.millis("linger.ms", 0, 0)),
-		kgo.ProducerBatchMaxBytes(int32(p.number("max.request.size", 512, 1<<20))))
+		kgo.BrokerMaxWriteBytes(maxRequestBytes),
+		kgo.ProducerBatchMaxBytes(int32(min(p.number("max.request.size", 512, 1<<20), maxRequestBytes))))
 	_, explicit := p.lookup("enable.idempotence")
 	switch {
 	case p.disabled("enable.idempotence"):

@@ -7,6 +7,7 @@ import (
 	"maps"
 	"math"
 	"os"
+	"regexp"
 	"slices"
 	"strings"
 	"time"
@@ -15,6 +16,9 @@ import (
 
 	"cordwood/configs/textfile"
 )
+
+// maxRequestTimeout is the longest that the client library accepts.
+const maxRequestTimeout = 15 * time.Minute
 
 // properties hands out typed values. It remembers which keys were asked for and the first bad value; finish reports both.
 type properties struct {
@@ -65,17 +69,24 @@ func (p *properties) number(key string, least, byDefault int64) int64 {
 	return n
 }
 
+// millis limits a time to what the client library accepts. Kafka takes any from 0 to the largest long.
 func (p *properties) millis(key string, least, byDefault time.Duration) time.Duration {
-	return time.Duration(p.number(key, least.Milliseconds(), byDefault.Milliseconds())) * time.Millisecond
+	value, found := p.lookup(key)
+	if !found {
+		return byDefault
+	}
+	n, err := parseNumber(key, value, 0, math.MaxInt64)
+	p.err = cmp.Or(p.err, err)
+	return max(least, time.Duration(min(n, math.MaxInt32))*time.Millisecond)
 }
 
-// finish returns the first bad value, or else rejects the keys that were neither asked for nor are irrelevant.
-func (p *properties) finish(irrelevant ...string) error {
+// finish returns the first bad value, or else rejects the keys that were not asked for.
+func (p *properties) finish() error {
 	if p.err != nil {
 		return p.err
 	}
 	unknown := slices.DeleteFunc(slices.Sorted(maps.Keys(p.values)), func(key string) bool {
-		return slices.Contains(p.asked, key) || slices.Contains(irrelevant, key)
+		return slices.Contains(p.asked, key)
 	})
 	if len(unknown) == 0 {
 		return nil
@@ -85,14 +96,33 @@ func (p *properties) finish(irrelevant ...string) error {
 		p.kind, strings.Join(unknown, ", "), strings.Join(slices.Compact(p.asked), ", "))
 }
 
-// irrelevantProperties have no effect in Kafka's tools either, unless the script asks for them: one file often serves all tools, and each
-// overrides the first five and ignores those of other kinds of client.
-var irrelevantProperties = []string{
-	"bootstrap.servers", "key.serializer", "value.serializer", "key.deserializer", "value.deserializer",
-	"default.api.timeout.ms",
-	"acks", "compression.type", "delivery.timeout.ms", "enable.idempotence", "linger.ms", "max.block.ms", "max.request.size",
-	"auto.offset.reset", "client.rack", "enable.auto.commit", "group.id", "isolation.level", "session.timeout.ms",
+// ignorable reports whether a client property that the script has not asked for leaves its security and its result unchanged. As in Kafka,
+// one file may serve all kinds of client, and have keys that none of them knows.
+func (cmd *Command) ignorable(key, value string) bool {
+	switch {
+	case value == "":
+		return true
+	case strings.HasPrefix(key, "security."), key == "config.providers", key == "bootstrap.controllers":
+		return false
+	case key == "interceptor.classes":
+		return cmd.Producer == nil && cmd.Consumer == nil
+	case key == "transactional.id":
+		return cmd.Producer == nil
+	case key == "partitioner.class":
+		return cmd.Producer == nil || strings.HasSuffix(value, ".internals.DefaultPartitioner")
+	case key == "partitioner.ignore.keys":
+		return cmd.Producer == nil || strings.EqualFold(value, "false")
+	case key == "group.instance.id":
+		return cmd.Consumer == nil
+	case key == "exclude.internal.topics":
+		return cmd.Consumer == nil || strings.EqualFold(value, "true")
+	}
+	return true
 }
+
+// javaTuning matches the TLS and SASL properties that only tune Java's implementation, or belong to a mechanism that the scripts refuse.
+var javaTuning = regexp.MustCompile(`^(ssl\.((keymanager|trustmanager)\.algorithm|secure\.random\.implementation|client\.auth)$|` +
+	`sasl\.(kerberos|oauthbearer|login\.(refresh|retry|connect|read))\.)`)
 
 // clientProperties merges the file of --command-config, --command-property and the flags that stand for properties. Later ones win.
 func (a *arguments) clientProperties() (*properties, error) {
@@ -128,11 +158,9 @@ func (a *arguments) command(configure func(*Command, *properties)) (*Command, er
 	if err != nil {
 		return nil, err
 	}
-	p.choice("client.dns.lookup", "use_all_dns_ips")
-	p.choice("ssl.endpoint.identification.algorithm", "https")
 	for key, value := range p.values {
 		isSecurity := key == "security.protocol" || strings.HasPrefix(key, "ssl.") || strings.HasPrefix(key, "sasl.")
-		if isSecurity && !slices.Contains(p.asked, key) {
+		if isSecurity && !javaTuning.MatchString(key) {
 			cmd.Security[key] = value
 			delete(p.values, key)
 		}
@@ -140,11 +168,12 @@ func (a *arguments) command(configure func(*Command, *properties)) (*Command, er
 	backoff := p.millis("retry.backoff.ms", time.Millisecond, 100*time.Millisecond)
 	cmd.Options = []kgo.Opt{
 		kgo.ClientID(p.text("client.id", "cordwood")),
-		kgo.RequestTimeoutOverhead(p.millis("request.timeout.ms", time.Second, 30*time.Second)),
+		kgo.RequestTimeoutOverhead(min(p.millis("request.timeout.ms", time.Second, 30*time.Second), maxRequestTimeout)),
 		kgo.RetryBackoffFn(func(int) time.Duration { return backoff }),
 	}
 	configure(cmd, p)
-	if err := p.finish(irrelevantProperties...); err != nil {
+	maps.DeleteFunc(p.values, cmd.ignorable)
+	if err := p.finish(); err != nil {
 		return nil, err
 	}
 	return cmd, nil

@@ -1,7 +1,8 @@
 // Package kafkascript translates the command lines of Kafka's scripts, such as kafka-topics.sh, and formats their output.
 //
 // Parse turns a command line into a Command. The caller connects and runs it, so the scripts share authentication, delivery timeouts and
-// offset commits with Cordwood's own commands. Every flag and property either takes effect as in Kafka's tool or is rejected by name.
+// offset commits with Cordwood's own commands. Every flag either takes effect as in Kafka's tool or is rejected by name, and so does
+// every property that affects security or the result.
 package kafkascript
 
 import (
@@ -56,25 +57,30 @@ var scripts = map[string]*script{
 	"kafka-topics":              &topicsScript,
 }
 
+const useGroupCommands = "use `cordwood group list`, `cordwood group describe`, `cordwood group reset` or `cordwood group delete`"
+
 // replacements says what to do instead of calling a script that Cordwood does not implement.
 var replacements = map[string]string{
-	"kafka-acls":                "use `cordwood acl add`, `cordwood acl list` or `cordwood acl remove`",
-	"kafka-configs":             "use `cordwood topic alter`, `cordwood cluster config`, `cordwood user add` or `cordwood quota set`",
-	"kafka-consumer-groups":     "use `cordwood group list`, `cordwood group describe`, `cordwood group reset` or `cordwood group delete`",
-	"kafka-consumer-perf-test":  "time `cordwood consume TOPIC --exit`",
-	"kafka-delete-records":      "use `cordwood topic delete-records`",
-	"kafka-dump-log":            "use `cordwood log dump`",
-	"kafka-features":            "use `cordwood cluster upgrade`",
-	"kafka-get-offsets":         "use `cordwood topic describe`",
-	"kafka-leader-election":     "use `cordwood partition elect`",
-	"kafka-log-dirs":            "use `cordwood node info`",
-	"kafka-metadata-quorum":     "use `cordwood cluster info`, or `cordwood health --local` in a health check",
-	"kafka-producer-perf-test":  "use `cordwood produce TOPIC --count N --size BYTES`",
-	"kafka-reassign-partitions": "use `cordwood partition move` or `cordwood cluster balance`",
-	"kafka-run-class":           "there is no JVM; `cordwood --help` lists the commands, and `cordwood topic describe` shows offsets",
-	"kafka-server-start":        "use `cordwood serve`; `cordwood config import` converts a server.properties",
-	"kafka-storage":             "remove this step: `cordwood serve` formats its data directory at the first start",
-	"kafka-transactions":        "use `cordwood txn list`, `cordwood txn describe` or `cordwood txn abort`",
+	"kafka-acls":                     "use `cordwood acl add`, `cordwood acl list` or `cordwood acl remove`",
+	"kafka-configs":                  "use `cordwood topic alter`, `cordwood cluster config`, `cordwood user add` or `cordwood quota set`",
+	"kafka-console-share-consumer":   "use `cordwood consume TOPIC --share-group GROUP`",
+	"kafka-consumer-groups":          useGroupCommands,
+	"kafka-consumer-perf-test":       "time `cordwood consume TOPIC --exit`",
+	"kafka-delete-records":           "use `cordwood topic delete-records`",
+	"kafka-dump-log":                 "use `cordwood log dump`",
+	"kafka-features":                 "use `cordwood cluster upgrade`",
+	"kafka-get-offsets":              "use `cordwood topic describe`",
+	"kafka-leader-election":          "use `cordwood partition elect`",
+	"kafka-log-dirs":                 "use `cordwood node info`",
+	"kafka-metadata-quorum":          "use `cordwood cluster info`, or `cordwood health --local` in a health check",
+	"kafka-producer-perf-test":       "use `cordwood produce TOPIC --count N --size BYTES`",
+	"kafka-reassign-partitions":      "use `cordwood partition move` or `cordwood cluster balance`",
+	"kafka-run-class":                "there is no JVM; `cordwood --help` lists the commands, and `cordwood topic describe` shows offsets",
+	"kafka-server-start":             "use `cordwood serve`; `cordwood config import` converts a server.properties",
+	"kafka-share-consumer-perf-test": "time `cordwood consume TOPIC --share-group GROUP --exit`",
+	"kafka-share-groups":             useGroupCommands,
+	"kafka-storage":                  "remove this step: `cordwood serve` formats its data directory at the first start",
+	"kafka-transactions":             "use `cordwood txn list`, `cordwood txn describe` or `cordwood txn abort`",
 }
 
 // Names returns the sorted names that Lookup accepts, without .sh.

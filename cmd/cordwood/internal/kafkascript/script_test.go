@@ -96,12 +96,10 @@ func TestRejections(t *testing.T) {
 		{producer + "--property print.key=true", "remove the unsupported reader property print.key; supported are headers.delimiter, " +
 			"headers.key.separator, headers.separator, ignore.error, key.separator, null.marker, parse.headers, parse.key"},
 		{producer + "--producer-property transactional.id=x", "remove the unsupported client property transactional.id; supported are acks, " +
-			"client.dns.lookup, client.id, compression.type, delivery.timeout.ms, enable.idempotence, linger.ms, max.block.ms, " +
-			"max.request.size, request.timeout.ms, retry.backoff.ms, ssl.endpoint.identification.algorithm"},
+			"client.id, compression.type, delivery.timeout.ms, enable.idempotence, linger.ms, max.block.ms, " +
+			"max.request.size, request.timeout.ms, retry.backoff.ms"},
 		{producer + "--request-required-acks 2", "acks=2 is not supported: use all or -1 or 0 or 1"},
 		{producer + "--request-required-acks 1 --producer-property enable.idempotence=true", "enable.idempotence=true needs acks=all"},
-		{producer + "--producer-property ssl.endpoint.identification.algorithm=",
-			"ssl.endpoint.identification.algorithm= is not supported: use https"},
 		{consumer + "--offset 3", "--offset needs --partition"},
 		{consumer + "--partition 0 --group g", "a group and --partition exclude each other"},
 		{consumer + "--group g --consumer-property group.id=h", "--group g contradicts group.id=h"},

@@ -92,7 +92,8 @@ printed. -O applies to partitions without a committed offset. -e stops when the 
 
 With --share-group it takes records from a queue, and acknowledges each after printing it. -O applies to partitions in which a group
 without members has not started; without -O, so does the group's share.auto.offset.reset, if that is set. -e stops when the group has
-finished all records up to the current end.
+finished all records up to the current end. --acknowledge release uses one delivery of each record: it keeps them locked until the
+command ends, which is after half of the lock duration at the latest. --peek prints the unfinished records, and changes nothing.
 
 With --isolation-level read_committed, aborted records are skipped, and the end is the first record of the oldest open transaction.`,
 		Example: "  cordwood consume orders -O beginning -n 2 -f '%p:%o %T %k %v\\n'\n  cordwood consume orders -e -o json\n" +
@@ -121,6 +122,7 @@ With --isolation-level read_committed, aborted records are skipped, and the end 
 	f.StringVarP(&o.group, "group", "g", "", "Read as a member of this consumer group")
 	f.StringVar(&o.share.group, "share-group", "", "Read as a member of this share group")
 	f.StringVar(&o.share.acknowledge, "acknowledge", "accept", "With --share-group: accept, release or reject each record")
+	f.BoolVar(&o.share.peek, "peek", false, "With --share-group: print the unfinished records without taking them, and stop")
 	f.StringVar(&o.rack, "rack", "", "Fetch from replicas in this rack, if the nodes set replication.replica_selector to rack")
 	f.StringVar(&isolation, "isolation-level", "read_uncommitted", "read_committed hides records of open and aborted transactions")
 	return cmd
@@ -160,6 +162,9 @@ func consume(ctx context.Context, a *cli.App, o *consumeOptions) error {
 	at, err := cli.StartOffsets(ctx, forStart, o.topic, partitions, from)
 	if err != nil {
 		return err
+	}
+	if o.share.peek {
+		return peekShared(ctx, a, c, o, at, write)
 	}
 	var ends map[int32]int64
 	if o.toEnd {

@@ -2,6 +2,7 @@ package recordcmd
 
 import (
 	"context"
+	"crypto/tls"
 	"errors"
 	"fmt"
 	"maps"
@@ -111,6 +112,7 @@ func (s *scriptRun) security() (client.Security, error) {
 	if p.Mechanism == client.AWSMSKIAM {
 		return client.Security{}, errors.New("sasl.mechanism=AWS_MSK_IAM is not supported: use cordwood's own commands")
 	}
+	minVersion := takeTLSVersion(properties)
 	unapplied := slices.DeleteFunc(cli.SortedKeys(properties), func(key string) bool {
 		return strings.HasPrefix(key, "ssl.") && !p.TLS || strings.HasPrefix(key, "sasl.") && p.Mechanism == ""
 	})
@@ -118,5 +120,19 @@ func (s *scriptRun) security() (client.Security, error) {
 		return client.Security{}, fmt.Errorf("remove the unsupported client property %s", strings.Join(unapplied, ", "))
 	}
 	config, err := s.TLSConfig(p)
+	if config != nil {
+		config.MinVersion = minVersion
+	}
 	return client.Security{TLS: config, Mechanism: p.Mechanism, User: p.User, Password: p.Password}, err
+}
+
+// takeTLSVersion removes the properties that choose versions of TLS, and returns the lowest that they allow. A newer one weakens nothing.
+func takeTLSVersion(properties cli.ClientProperties) uint16 {
+	enabled := properties["ssl.enabled.protocols"]
+	delete(properties, "ssl.enabled.protocols")
+	delete(properties, "ssl.protocol") // Java takes it as the highest version
+	if strings.Contains(enabled, "TLSv1.3") && !strings.Contains(enabled, "TLSv1.2") {
+		return tls.VersionTLS13
+	}
+	return tls.VersionTLS12
 }

@@ -262,11 +262,7 @@ func produce(ctx context.Context, a *cli.App, o *ProduceOptions) error {
 	case finishErr != nil:
 		return a.Explain(ctx, finishErr)
 	case firstErr != nil && v.Acknowledged > 0:
-		f := cli.NewFailure(cli.ExitPartial, "%d of %s failed, the first with: %w", v.Failed, cli.Count(int(v.Sent), "record"), firstErr)
-		f.Hint = o.sizeHint(firstErr)
-		return f
-	case o.sizeHint(firstErr) != "":
-		return &cli.Failure{Code: cli.ExitCodeUndecided, Err: firstErr, Hint: o.sizeHint(firstErr)}
+		return cli.NewFailure(cli.ExitPartial, "%d of %s failed, the first with: %w", v.Failed, cli.Count(int(v.Sent), "record"), firstErr)
 	}
 	return a.Explain(ctx, firstErr)
 }

@@ -145,8 +145,19 @@ func (w *countWorker) work(ctx context.Context, queue chan countRecord) {
 				break fill
 			}
 		}
-		w.sink.finished(batch, w.deliver(ctx, batch))
+		w.deliverFitting(ctx, batch)
 	}
+}
+
+// deliverFitting halves a batch that is too large for the topic, so that only records which are too large by themselves fail.
+func (w *countWorker) deliverFitting(ctx context.Context, batch []countRecord) {
+	err := w.deliver(ctx, batch)
+	if len(batch) == 1 || !errors.Is(err, kerr.MessageTooLarge) {
+		w.sink.finished(batch, err)
+		return
+	}
+	w.deliverFitting(ctx, batch[:len(batch)/2])
+	w.deliverFitting(ctx, batch[len(batch)/2:])
 }
 
 // deliver sends a batch until it is acknowledged, may have been written, or times out.

@@ -58,7 +58,9 @@ func inputReader(ctx context.Context, a *cli.App, o *ProduceOptions) func(int64)
 	go func() { // ends with standard input, with ctx, or with the process while it waits for input
 		defer close(records)
 		var n int64
+		check := inputCheck{a: a, lines: o.input != InputJSON}
 		send := func(r *kgo.Record) {
+			check.inspect(n+1, r)
 			select {
 			case records <- r:
 			case <-ctx.Done():

@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"strconv"
-	"strings"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
@@ -55,11 +54,12 @@ func openSink(ctx context.Context, a *cli.App, o *ProduceOptions) (Sink, error) 
 	if o.input == InputJSON || o.size > largeValueBytes {
 		o.lookUpBatchLimit(lookupCtx, c)
 	}
-	return &KgoSink{Client: c}, nil
+	large := cli.LargeProducer{App: a, Options: o.ProducerOptions()}
+	return &anySizeSink{KgoSink: KgoSink{Client: c}, batchBytes: int(o.batchLimit()), large: large}, nil
 }
 
 // lookUpBatchLimit lets batches be as large as the topic accepts. Other runs do not ask: a producer's ACLs rarely allow it, and each
-// denial is audited. If it fails, the default stays, and sizeHint explains that for a record that does not fit.
+// denial is audited. If it fails, the default stays.
 func (o *ProduceOptions) lookUpBatchLimit(ctx context.Context, c *client.Client) {
 	topics, err := kadm.NewClient(c.Client).DescribeTopicConfigs(ctx, o.Topic)
 	if err != nil || len(topics) != 1 {
@@ -75,14 +75,7 @@ func (o *ProduceOptions) lookUpBatchLimit(ctx context.Context, c *client.Client)
 	}
 }
 
-// sizeHint returns a hint if the producer's own limit rejected a record. Raising max.message.bytes, the usual advice, does not help then.
-func (o *ProduceOptions) sizeHint(err error) string {
-	ownLimit := errors.Is(err, kerr.MessageTooLarge) && strings.Contains(err.Error(), "uncompressed_bytes") // the library's wording
-	if !ownLimit || o.batchBytes.Load() > 0 {
-		return ""
-	}
-	return "produce sends up to 1 MB; with --input json or --size, and permission to describe-configs, up to the topic's max.message.bytes"
-}
+func (o *ProduceOptions) batchLimit() int32 { return cmp.Or(o.batchBytes.Load(), defaultBatchBytes) }
 
 // createMissingTopic creates a topic with the cluster's defaults, unless another client is faster, and waits until a node knows it.
 func createMissingTopic(ctx context.Context, a *cli.App, c *client.Client, topic string) (*client.Leaders, error) {
@@ -116,7 +109,7 @@ func (o *ProduceOptions) ProducerOptions() []kgo.Opt {
 		kgo.MaxBufferedRecords(bufferedRecords),
 		kgo.MaxBufferedBytes(bufferedBytes),
 		kgo.ProducerBatchCompression(codecs[o.Compression]),
-		kgo.ProducerBatchMaxBytesFn(func(string) int32 { return cmp.Or(o.batchBytes.Load(), defaultBatchBytes) }),
+		kgo.ProducerBatchMaxBytesFn(func(string) int32 { return o.batchLimit() }),
 		kgo.ProducerLinger(0),
 		kgo.UnknownTopicRetries(-1),
 	}
@@ -175,3 +168,38 @@ func gracePeriod(ctx context.Context) time.Duration {
 
 // Close fails pending records and waits for their callbacks.
 func (s *KgoSink) Close() { s.Client.Close() }
+
+// anySizeSink also sends the records that exceed the batch size. The topic may still accept them.
+type anySizeSink struct {
+	KgoSink
+	batchBytes int
+	large      cli.LargeProducer
+}
+
+// Send keeps the order: a large record waits for all earlier ones, and later ones wait for it.
+func (s *anySizeSink) Send(ctx context.Context, r *kgo.Record, done func(*kgo.Record, error)) {
+	if batchBytesOf(r) <= s.batchBytes {
+		s.KgoSink.Send(ctx, r, done)
+		return
+	}
+	if err := s.Client.Flush(ctx); err != nil {
+		s.KgoSink.Send(ctx, r, done) // fails it on the goroutine that reports the others
+		return
+	}
+	done(r, s.large.Produce(ctx, r))
+}
+
+func (s *anySizeSink) Close() {
+	s.large.Close()
+	s.KgoSink.Close()
+}
+
+// batchBytesOf returns an upper bound for an uncompressed batch of one record.
+func batchBytesOf(r *kgo.Record) int {
+	const batchFraming, headerFraming = 128, 10
+	size := batchFraming + len(r.Key) + len(r.Value)
+	for _, h := range r.Headers {
+		size += headerFraming + len(h.Key) + len(h.Value)
+	}
+	return size
+}
