@@ -32,6 +32,11 @@ func startSplitQueue(t *testing.T, opt harness.Options, configs ...string) split
 	c.CommitOffset("readers", "other", 0) // creates the offsets topic
 	c.AwaitInSync(metadata.OffsetsTopic)
 	q := splitQueue{coordinator: c.Leader(metadata.OffsetsTopic, 0)}
+	if q.coordinator.ID == c.Info().Controller { // a leader that cannot reach it would be fenced
+		q.coordinator = c.Others(q.coordinator)[0]
+		c.CLIf("partition elect %s/0 --to %d", metadata.OffsetsTopic, q.coordinator.ID).RequireExit(0)
+		c.AwaitMetadata()
+	}
 	others := c.Others(q.coordinator)
 	q.leader, q.other = others[0], others[1]
 	c.CreateTopicOn("jobs", [][]int32{{int32(q.leader.ID), int32(q.other.ID)}}, "min.insync.replicas=1")
