@@ -22,7 +22,7 @@ func (s *Shard) describeShareOffsets(q *RequestContext, req *kmsg.DescribeShareG
 		topics = s.sharedTopics(requested.GroupID)
 	}
 	shares := s.withAddedPartitions(s.sharePartitions(requested.GroupID))
-	_, withSettled := settledField(&requested.UnknownTags)
+	withSettled := wantsSettled(requested)
 	described := map[*sharePartition]bool{} // a request that repeats a partition must not multiply its ranges
 	result := kmsg.DescribeShareGroupOffsetsResponseGroup{GroupID: requested.GroupID}
 	for _, t := range topics {

@@ -5,7 +5,6 @@ import (
 	"slices"
 	"strings"
 
-	"cordwood/fsm/group"
 	"cordwood/fsm/metadata"
 )
 
@@ -27,7 +26,7 @@ func InternalWarnings(pattern string, found []Topic) (warnings []string) {
 // OffsetWarnings describes where groups will not simply continue from copied offsets, which are sorted. ends has the end offsets of each
 // topic's partitions.
 func OffsetWarnings(offsets []GroupOffset, ends map[string]map[int32]int64) (warnings []string) {
-	limit := group.DefaultOptions().MaxMetadata
+	const limit = 4096 // of a client's commit, as by default in Kafka
 	for _, run := range ByGroupAndTopic(offsets) {
 		name, topic := run[0].Group, run[0].Topic
 		if slices.ContainsFunc(run, func(o GroupOffset) bool { return len(o.Metadata) > limit }) {

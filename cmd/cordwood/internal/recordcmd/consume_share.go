@@ -13,11 +13,10 @@ import (
 
 	"cordwood/cmd/cordwood/internal/cli"
 	"cordwood/fsm/metadata"
-	"cordwood/fsm/share"
 	"cordwood/transport/client"
 )
 
-var acknowledgements = map[string]int8{"accept": share.Accept, "release": share.Release, "reject": share.Reject}
+var acknowledgements = map[string]kgo.AckStatus{"accept": kgo.AckAccept, "release": kgo.AckRelease, "reject": kgo.AckReject}
 
 // shareOptions are the flags of consume that concern share groups.
 type shareOptions struct {

@@ -18,8 +18,7 @@ import (
 const (
 	// shareRequestTimeout outlasts a leader's wait for the commit of an acknowledgement.
 	shareRequestTimeout = 15 * time.Second
-	// closeEpoch ends a membership or a share session.
-	closeEpoch = -1
+	leaveEpoch          = -1
 )
 
 // shareMember is a member of a share group that reads one topic. Every record that it locks uses up a delivery, so it cannot be the
@@ -112,7 +111,7 @@ func (m *shareMember) leave(ctx context.Context) error {
 	}
 	ctx, cancel := context.WithTimeout(context.WithoutCancel(ctx), finalCommitTimeout)
 	defer cancel()
-	m.epoch = closeEpoch
+	m.epoch = leaveEpoch
 	_, err := m.heartbeat(ctx)
 	return err
 }

@@ -10,7 +10,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/cmd/cordwood/internal/cli"
-	"cordwood/fsm/group"
 	"cordwood/fsm/metadata"
 	"cordwood/transport/client"
 )
@@ -63,13 +62,13 @@ func peekShared(
 // seekToStartOffsets moves a reader to a group's start offsets, and returns the ranges above them that will not be delivered.
 func seekToStartOffsets(
 	ctx context.Context, a *cli.App, c *client.Client, name string, reader *cli.LogReader,
-) (map[int32][]group.ShareRange, error) {
+) (map[int32][]client.SettledRange, error) {
 	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
 	defer cancel()
 	query := kmsg.DescribeShareGroupOffsetsRequestGroup{GroupID: name, Topics: []kmsg.DescribeShareGroupOffsetsRequestGroupTopic{
 		{Topic: reader.Topic, Partitions: cli.SortedKeys(reader.From)},
 	}}
-	group.RequestSettledRanges(&query)
+	client.RequestSettledRanges(&query)
 	req := &kmsg.DescribeShareGroupOffsetsRequest{Groups: []kmsg.DescribeShareGroupOffsetsRequestGroup{query}}
 	resp, err := req.RequestWith(ctx, c)
 	if err != nil {
@@ -84,10 +83,10 @@ func seekToStartOffsets(
 			partitions = append(partitions, t.Partitions...)
 		}
 	}
-	settled := map[int32][]group.ShareRange{}
+	settled := map[int32][]client.SettledRange{}
 	for _, p := range partitions {
 		where := fmt.Sprintf("%s/%d", reader.Topic, p.Partition)
-		ranges, known := group.SettledRanges(&p)
+		ranges, known := client.SettledRanges(&p)
 		switch {
 		case p.ErrorCode != 0:
 			return nil, client.Refused(where, p.ErrorCode, p.ErrorMessage)

@@ -9,7 +9,6 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/cmd/cordwood/internal/cli"
-	"cordwood/fsm/share"
 	"cordwood/transport/client"
 )
 
@@ -30,7 +29,7 @@ type queueReader struct {
 	a      *cli.App
 	o      *consumeOptions
 	member *shareMember
-	kind   int8            // of acknowledgement
+	kind   kgo.AckStatus   // of acknowledgement
 	ends   map[int32]int64 // of -e
 	write  func(*kgo.Record) error
 
@@ -91,7 +90,7 @@ func (r *queueReader) readFrom(ctx context.Context, s *shareSession, wait time.D
 		return stoppedReleasing("the locks of the first records are about to expire")
 	}
 	records, fetchErr := s.fetch(ctx, r.wanted(), wait)
-	if r.kind != share.Release {
+	if r.kind != kgo.AckRelease {
 		defer r.flush(ctx, s)
 	} else if len(records) > 0 && r.releaseBy.IsZero() {
 		r.releaseBy = time.Now().Add(s.lockDuration / 2)
@@ -140,11 +139,11 @@ func (r *queueReader) flush(ctx context.Context, s *shareSession) {
 
 func (r *queueReader) close(ctx context.Context) {
 	for _, s := range r.member.sessions {
-		if s.epoch != share.OpenEpoch { // else its end has released them
+		if s.epoch != openEpoch { // else its end has released them
 			r.flush(ctx, s)
 		}
 	}
-	if r.kind == share.Release && r.printed > 0 {
+	if r.kind == kgo.AckRelease && r.printed > 0 {
 		r.a.Note("released %s; each has used one of its deliveries, and is given up after the last. %s",
 			cli.Count(int(r.printed), "record"), peekHint)
 	}
@@ -170,7 +169,7 @@ func (r *queueReader) atEnd(ctx context.Context) (bool, error) {
 		case p.Topic != r.o.topic || !wanted:
 		case p.Lag == 0 || p.Share.Oldest >= end:
 			ended++
-		case r.kind != share.Release:
+		case r.kind != kgo.AckRelease:
 		case r.reachedEnd[p.Partition] || p.Lag > 0 && p.Lag <= unavailable:
 			ended++
 		case p.Share.AtLimit && p.Share.Retrying <= unavailable:

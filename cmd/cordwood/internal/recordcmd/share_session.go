@@ -12,12 +12,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/cmd/cordwood/internal/cli"
-	"cordwood/fsm/share"
 	"cordwood/transport/client"
 )
 
-// recordLimitMode makes a fetch lock at most MaxRecords (KIP-1206).
-const recordLimitMode = 1
+const (
+	openEpoch       = 0 // of the fetch that opens a session
+	recordLimitMode = 1 // a fetch locks at most MaxRecords (KIP-1206)
+
+	ackGap kgo.AckStatus = 0 // the offset has no record
+)
 
 var errUnreadableBatch = errors.New("unreadable batch")
 
@@ -31,7 +34,7 @@ type shareSession struct {
 	epoch        int32
 	added        []int32 // the partitions that the leader has in the session
 	lockDuration time.Duration
-	pending      map[int32]map[int64]int8 // acknowledgements to send, by partition and offset
+	pending      map[int32]map[int64]kgo.AckStatus // acknowledgements to send, by partition and offset
 }
 
 // fetch locks up to maxRecords records. It may return some together with the error of another partition.
@@ -79,7 +82,7 @@ func (s *shareSession) fetchRequest(maxRecords int32, wait time.Duration) *kmsg.
 func (s *shareSession) advance(err error) {
 	s.epoch++
 	if err != nil {
-		s.epoch, s.added = share.OpenEpoch, nil
+		s.epoch, s.added = openEpoch, nil
 	}
 }
 
@@ -104,7 +107,7 @@ func (s *shareSession) acquiredRecords(p *kmsg.ShareFetchResponseTopicPartition)
 			if r := byOffset[offset]; r != nil {
 				records = append(records, r)
 			} else {
-				s.mark(p.Partition, offset, share.Gap)
+				s.mark(p.Partition, offset, ackGap)
 			}
 		}
 	}
@@ -112,12 +115,12 @@ func (s *shareSession) acquiredRecords(p *kmsg.ShareFetchResponseTopicPartition)
 }
 
 // mark adds an acknowledgement to the next flush.
-func (s *shareSession) mark(partition int32, offset int64, kind int8) {
+func (s *shareSession) mark(partition int32, offset int64, kind kgo.AckStatus) {
 	if s.pending == nil {
-		s.pending = map[int32]map[int64]int8{}
+		s.pending = map[int32]map[int64]kgo.AckStatus{}
 	}
 	if s.pending[partition] == nil {
-		s.pending[partition] = map[int64]int8{}
+		s.pending[partition] = map[int64]kgo.AckStatus{}
 	}
 	s.pending[partition][offset] = kind
 }
@@ -156,13 +159,14 @@ func (s *shareSession) flush(ctx context.Context) error {
 
 type acknowledgementBatch = kmsg.ShareAcknowledgeRequestTopicPartitionAcknowledgementBatch
 
-func acknowledgementBatches(kinds map[int64]int8) (batches []acknowledgementBatch) {
+func acknowledgementBatches(kinds map[int64]kgo.AckStatus) (batches []acknowledgementBatch) {
 	for _, offset := range cli.SortedKeys(kinds) {
 		if before, adjacent := kinds[offset-1]; adjacent && before == kinds[offset] {
 			batches[len(batches)-1].LastOffset = offset
 			continue
 		}
-		batches = append(batches, acknowledgementBatch{FirstOffset: offset, LastOffset: offset, AcknowledgeTypes: []int8{kinds[offset]}})
+		kind := int8(kinds[offset])
+		batches = append(batches, acknowledgementBatch{FirstOffset: offset, LastOffset: offset, AcknowledgeTypes: []int8{kind}})
 	}
 	return batches
 }
