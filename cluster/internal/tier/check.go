@@ -212,7 +212,7 @@ func (s *inspection) checkDirectory(ctx context.Context, result *dialect.TierChe
 			s.dir.dir, storeEnd-1, logEnd)})
 	}
 	if s.lost != nil || s.t.hasGap(s.Leader) {
-		return nil
+		return nil //nolint:nilerr // both are among the problems
 	}
 	found, err := s.findUnlisted(ctx, entries)
 	if err != nil {

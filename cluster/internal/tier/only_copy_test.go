@@ -95,6 +95,17 @@ func TestSegmentsStayUntilARemovedObjectIsUploadedAgain(t *testing.T) {
 	}
 }
 
+func TestLocalRetentionDoesNotWaitForAReplacedManifest(t *testing.T) {
+	withFixture(t, func(t *testing.T, f *fixture) {
+		p := f.withObjects(2 * shortWalk)
+		f.store.remove(p.remote().Key)
+		f.start(64 << 20)
+		p.retainNothing()
+		require.NoError(t, f.tier.Unproven(p.id))
+		require.Equal(t, p.remote().End, p.log.StartOffset())
+	})
+}
+
 func TestFindingOutlivesTheLeaderAndKeepsTheSegments(t *testing.T) {
 	withFixture(t, func(t *testing.T, f *fixture) {
 		p := f.withObjects(2)

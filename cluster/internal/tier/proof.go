@@ -3,7 +3,9 @@ package tier
 import (
 	"context"
 	"errors"
+	"fmt"
 	"maps"
+	"math"
 	"path"
 	"sync"
 	"time"
@@ -18,8 +20,10 @@ import (
 // their segments. Followers also look for each new object, which reveals a second bucket long before that.
 
 const (
-	maxProofs  = 16 // at the same time
-	proofRetry = 5 * time.Second
+	maxProofs = 16 // at the same time
+	// proofRetry is also how long an object must be missing before that is reported: a follower may not know of its deletion yet.
+	proofRetry = 3 * time.Second
+	shortWalk  = 4 // objects; reading that many footers costs less than a manifest
 )
 
 // proofState is what a node remembers of one of its tiered replicas. Tier.mu guards it.
@@ -27,10 +31,12 @@ type proofState struct {
 	log   *logstore.Log // nil unless local retention waits
 	below int64         // what it would delete
 
-	seen    string // key of the newest object that was found
-	running bool
-	retryAt time.Time
-	missing error // why the replica keeps its segments, although the store responds
+	seen         string // key of the newest object that was found
+	running      bool
+	retryAt      time.Time
+	failedAt     *metadata.RemoteLog // any other is tried at once
+	missingSince time.Time
+	missing      error // why the replica keeps its segments, although the store responds
 }
 
 // RequestProof is the function for logstore.Dir.RequireUploadProof.
@@ -102,8 +108,9 @@ func (t *Tier) dueProofs() (due []record.PartitionID) {
 			continue
 		}
 		s := t.proofOf(id)
+		mayRetry := rec != s.failedAt || !time.Now().Before(s.retryAt)
 		unseen := p.Leader != t.opt.NodeID && s.seen != rec.LastObject
-		if (s.log != nil || s.missing != nil || unseen) && !s.running && !time.Now().Before(s.retryAt) {
+		if (s.log != nil || s.missing != nil || unseen) && !s.running && mayRetry {
 			s.running = true
 			due = append(due, id)
 		}
@@ -115,7 +122,7 @@ func (t *Tier) dueProofs() (due []record.PartitionID) {
 func (t *Tier) prove(ctx context.Context, id record.PartitionID) {
 	t.mu.Lock()
 	s := t.proofs[id]
-	log, below := s.log, s.below
+	log, below, missingSince := s.log, s.below, s.missingSince
 	t.mu.Unlock()
 
 	var err error
@@ -123,8 +130,12 @@ func (t *Tier) prove(ctx context.Context, id record.PartitionID) {
 	if rec != nil {
 		err = confirmed(func() error { return t.findUploads(ctx, id, rec, log, below) })
 	}
-	current := t.image().RemoteLog(id)
-	missing := isDamage(err) && current != nil && current.Start == rec.Start && t.checkIdentity(ctx) == nil
+	if !isDamage(err) || t.checkIdentity(ctx) != nil {
+		missingSince = time.Time{}
+	} else if missingSince.IsZero() {
+		missingSince = time.Now()
+	}
+	missing := !missingSince.IsZero() && time.Since(missingSince) >= proofRetry
 	if missing {
 		t.logRepeated("uploaded records are not in this node's object store: its replica keeps what it has", err,
 			"topicId", id.Topic, "partition", id.Partition)
@@ -133,12 +144,12 @@ func (t *Tier) prove(ctx context.Context, id record.PartitionID) {
 
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	s.running = false
+	s.running, s.missingSince = false, missingSince
 	if missing || err == nil {
 		s.missing = err
 	}
 	if isStoreError(err) {
-		s.retryAt = time.Now().Add(proofRetry)
+		s.failedAt, s.retryAt = rec, time.Now().Add(proofRetry)
 		return
 	}
 	if rec != nil {
@@ -146,29 +157,34 @@ func (t *Tier) prove(ctx context.Context, id record.PartitionID) {
 	}
 	if s.log == log && s.below == below {
 		s.log = nil
+	} else {
+		t.reprove.Wake()
 	}
 }
 
 // findUploads only looks for the newest object if log is nil.
 func (t *Tier) findUploads(ctx context.Context, id record.PartitionID, rec *metadata.RemoteLog, log *logstore.Log, below int64) error {
 	r := t.remoteLog(rec.ID, id.Partition)
-	lastBase := rec.End
-	if rec.LastObject != "" && !rec.SnapshotLost {
-		f, err := r.findFooter(ctx, path.Base(rec.LastObject))
-		if err != nil {
-			return err
-		}
-		lastBase = f.Base
+	walk := footerWalk{log: r, base: rec.End}
+	if !rec.SnapshotLost {
+		_, walk.next = path.Split(rec.LastObject)
 	}
-	if log == nil {
-		return nil
+	if err := walk.back(ctx, rec.Start, 1); err != nil || log == nil {
+		return err
 	}
 	from, below := max(log.StartOffset(), rec.Start), min(below, rec.End)
 	if err := t.checkNoFinding(ctx, id, r, from, below); err != nil {
 		return err
 	}
-	for from < min(below, lastBase) {
+	if err := walk.back(ctx, from, shortWalk); err != nil && !isDamage(err) { // the manifest leads past a damaged object
+		return err
+	}
+	for from < min(below, walk.base) {
 		o, err := t.findObject(ctx, logKey{id: id, logID: rec.ID}, from)
+		// A follower's metadata may name a manifest that the leader has replaced already.
+		if lacksManifest := isDamage(err) && o.name == ""; lacksManifest && walk.back(ctx, from, math.MaxInt) == nil && walk.base <= from {
+			break
+		}
 		if err != nil {
 			return err
 		}
@@ -178,6 +194,28 @@ func (t *Tier) findUploads(ctx context.Context, id record.PartitionID, rec *meta
 		}
 	}
 	return localError(log.DeleteUploaded(below))
+}
+
+// footerWalk finds the objects of a remote log from its end backwards, without a manifest.
+type footerWalk struct {
+	log  remoteLog
+	base int64  // all offsets from here on were found
+	next string // name of the object that ends at base; empty if unknown
+}
+
+// back reads up to limit footers, until it has found offset.
+func (w *footerWalk) back(ctx context.Context, offset int64, limit int) error {
+	for ; limit > 0 && w.base > offset && w.next != ""; limit-- {
+		f, err := w.log.findFooter(ctx, w.next)
+		if err != nil {
+			return err
+		}
+		if f.End != w.base {
+			return w.log.named(w.next, fmt.Errorf("%w: it ends at offset %d instead of %d", logstore.ErrCorruptObject, f.End, w.base))
+		}
+		w.base, w.next = f.Base, f.Previous
+	}
+	return nil
 }
 
 // findObject reads the footer of the object that holds offset from the store, never from the cache.
