@@ -194,9 +194,9 @@ storage:
   compaction_workers: 0
   # Memory for the keys of compaction, 32 bytes each; more keys take several passes. 0: 1/32 of the memory, from 48MiB to 4GiB.
   compaction_memory: 0
-  # Number of logs that are checked, opened or created at the same time. 0: two per core, from 4 to 64.
+  # Number of logs that are checked or opened at the same time. 0: two per core, from 4 to 64.
   recovery_workers: 0
-  # Number of logs that are synced at the same time, for disk durability and at shutdown. 0: eight per core, from 32 to 256.
+  # Number of logs that are synced at once: for disk durability, at creation and at shutdown. 0: eight per core, from 32 to 256.
   sync_workers: 0
   # Time within which the node reads all its logs and raft's files from disk, to find damage. 0s: only cordwood cluster scrub does.
   scrub_period: 7d

@@ -52,16 +52,19 @@ func (q *alterQueue) backlogged(id record.PartitionID) bool {
 func (q *alterQueue) take() *kmsg.AlterPartitionRequest {
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	if len(q.next) == 0 {
-		return nil
-	}
 	var changes []*metadata.PartitionChange
 	for id, c := range q.next {
 		if len(changes) == alterBatch {
 			break
 		}
 		delete(q.next, id)
-		changes = append(changes, c)
+		// A retry may have been queued while its first attempt was applied. Every node would decode it only to reject it.
+		if rec := q.m.record(id); rec == nil || rec.PartitionEpoch <= c.PartitionEpoch {
+			changes = append(changes, c)
+		}
+	}
+	if len(changes) == 0 {
+		return nil
 	}
 	return dialect.NewAlterPartition(metadata.BrokerEpoch{ID: q.m.opt.NodeID, Epoch: q.m.brokerEpoch()}, changes)
 }

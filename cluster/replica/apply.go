@@ -68,7 +68,7 @@ func (m *Manager) reconcileAll(ids []record.PartitionID, image *metadata.Image) 
 	}
 	do := func(id record.PartitionID) error { return m.reconcile(id, image) }
 	create := func(ids []record.PartitionID) error { return m.createReplicas(ids, image) }
-	return errors.Join(m.forEachParallel(removed, do), m.forEachParallel(kept, do), m.inBatches(added, createBatch, create))
+	return errors.Join(m.forEachParallel(removed, do), m.forEachParallel(kept, do), inBatches(added, createBatch, m.opt.SyncWorkers, create))
 }
 
 // createReplicas creates the logs of new replicas together, and reconciles each.
@@ -113,13 +113,13 @@ func (m *Manager) changedPartitions(old, image *metadata.Image) []record.Partiti
 
 // forEachParallel calls do for every id, several at a time, and joins the errors.
 func (m *Manager) forEachParallel(ids []record.PartitionID, do func(record.PartitionID) error) error {
-	return m.inBatches(ids, 1, func(one []record.PartitionID) error { return do(one[0]) })
+	return inBatches(ids, 1, m.opt.Workers, func(one []record.PartitionID) error { return do(one[0]) })
 }
 
 // inBatches calls do for batches of at most size ids, several at a time, and joins the errors.
-func (m *Manager) inBatches(ids []record.PartitionID, size int, do func([]record.PartitionID) error) error {
+func inBatches(ids []record.PartitionID, size, workers int, do func([]record.PartitionID) error) error {
 	var next atomic.Int64
-	errs := make([][]error, m.opt.Workers)
+	errs := make([][]error, workers)
 	work := func(worker int) {
 		for {
 			start := int(next.Add(int64(size))) - size
@@ -132,7 +132,7 @@ func (m *Manager) inBatches(ids []record.PartitionID, size int, do func([]record
 		}
 	}
 	var wait sync.WaitGroup
-	for worker := 1; worker < m.opt.Workers && len(ids) >= max(8, worker*size+1); worker++ {
+	for worker := 1; worker < workers && len(ids) >= max(8, worker*size+1); worker++ {
 		wait.Go(func() { work(worker) })
 	}
 	work(0)

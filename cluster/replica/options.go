@@ -52,8 +52,8 @@ type Options struct {
 	FetchWaitMax  time.Duration // 500 ms: how long a follower's fetch may wait at its leader
 	FetchMaxBytes int32         // 10 MiB: response size limit of a follower's fetch
 	PieceBytes    int32         // 256 KiB: the same per partition, and the least window of a stream
-	Workers       int           // 4: logs opened and created at the same time
-	SyncWorkers   int           // 8: logs synced at the same time
+	Workers       int           // 4: logs opened at the same time
+	SyncWorkers   int           // 8: logs synced or created at the same time
 	AppendWorkers int           // 1: large appends at the same time, for each leader node
 	CleanWorkers  int           // 1: logs compacted at the same time
 	CleanInterval time.Duration // 15 s: between scans for a log to compact
