@@ -7,6 +7,8 @@ import (
 	"errors"
 	"flag"
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"syscall"
 	"testing"
@@ -88,6 +90,7 @@ func TestCostOfVerification(t *testing.T) {
 	now.CreateTopicOn("large", [][]int32{{1, 2}})
 	produceMiB(t, now, "large", *repairMiB)
 	written := time.Now()
+	awaitPeriodicScrub(t, now, "large")
 	compare("p99 of commits with the default periodic scrub, ms", rounds, func(c *e2e.Cluster, _ int) float64 { return commitP99(t, c) })
 	compare("p99 of commits during cluster scrub, ms", rounds, func(c *e2e.Cluster, _ int) float64 {
 		if c == now {
@@ -112,6 +115,21 @@ func measureRepair(t *testing.T, c *e2e.Cluster, table *Table) {
 	table.Add(fmt.Sprintf("bytes fetched to repair a batch of %d in %d MiB", victim.Size(), *repairMiB), "-",
 		int64(c.MetricSum("cordwood_repair_bytes_total")), "-")
 	table.Add("delay of its consumer", "-", damaged-intact, "-")
+}
+
+// awaitPeriodicScrub makes a topic on nodes 1 and 2 a week old, and waits until both scrub it.
+func awaitPeriodicScrub(t *testing.T, c *e2e.Cluster, topic string) {
+	created, nodes := time.Now().Add(-7*24*time.Hour), []*harness.Node{c.Node(2), c.Node(1)}
+	for _, n := range nodes {
+		require.NoError(t, n.Stop(e2e.LongWait))
+		require.NoError(t, os.Chtimes(filepath.Join(ondisk.Dir(n.DataDir(), topic, 0), "partition.metadata"), created, created))
+		require.NoError(t, errors.Join(n.Start(), n.WaitReady(e2e.Context(t, e2e.LongWait))))
+	}
+	for _, n := range nodes {
+		e2e.Await(t, 2*time.Minute, "the periodic scrub", func() error {
+			return e2e.Check(e2e.MetricOrZero(t, n, "cordwood_scrub_bytes_total") > 0, "it has read nothing")
+		})
+	}
 }
 
 // scrubMeanwhile starts a scrub. stop returns when the nodes have ceased to read, which they do some time after the client.
@@ -149,7 +167,7 @@ func commitP99(t *testing.T, c *e2e.Cluster) (millis float64) {
 	began := time.Now()
 	require.NoError(t, harness.Sleep(t.Context(), *latencyFor))
 	e2e.StopWriter(t, w, time.Minute)
-	t.Logf("the leader scrubbed %.1f MiB", (e2e.MetricOrZero(t, c.Node(1), "cordwood_scrub_bytes_total")-scrubbed)/(1<<20))
+	t.Logf("node 1 scrubbed %.1f MiB", (e2e.MetricOrZero(t, c.Node(1), "cordwood_scrub_bytes_total")-scrubbed)/(1<<20))
 	times := w.Times(began, time.Now())
 	require.NotEmpty(t, times)
 	slices.Sort(times)
