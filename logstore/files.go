@@ -32,7 +32,8 @@ const (
 	epochFile       = "leader-epoch-checkpoint"
 	epochSumFile    = "cordwood-epochs-crc"
 	stateFile       = "cordwood-state"
-	truncationFile  = "cordwood-cut" // exists during a truncation: see beginTruncation
+	truncationFile  = "cordwood-cut"               // exists during a truncation: see beginTruncation
+	lossyFile       = "cordwood-lossy" + tmpSuffix // see Found.Postpone; opening the log removes it
 	damageFile      = "cordwood-damage"
 	resumeFile      = "cordwood-resume"
 	scrubFile       = "cordwood-scrub"

@@ -53,11 +53,12 @@ type Found struct {
 	epochsIntact, epochsVerified bool
 
 	// See inspect_damage.go.
-	shutdownEnd int64   // log end offset of the clean shutdown record; NoOffset if the files do not have its size
-	suspects    []int64 // base offsets of the segments with damaged ranges
-	staleFrom   int64   // see logDamage
-	unsyncedGap *Found  // the inspection up to the first damaged range above the recovery point
-	cutsIntact  bool    // recovery cuts the log there
+	postponedLossy bool    // see Postpone
+	shutdownEnd    int64   // log end offset of the clean shutdown record; NoOffset if the files do not have its size
+	suspects       []int64 // base offsets of the segments with damaged ranges
+	staleFrom      int64   // see logDamage
+	unsyncedGap    *Found  // the inspection up to the first damaged range above the recovery point
+	cutsIntact     bool    // recovery cuts the log there
 }
 
 // foundSegment is one segment's file.
@@ -148,6 +149,7 @@ func (f *Found) listSegments() error {
 		if strings.HasSuffix(e.Name(), swapSuffix) {
 			return fmt.Errorf("%s: %w", path.Join(f.path, e.Name()), errSwap)
 		}
+		f.postponedLossy = f.postponedLossy || e.Name() == lossyFile
 		base, ok := parseSegmentName(e.Name(), logSuffix)
 		if !ok {
 			continue

@@ -1,6 +1,9 @@
 package logstore
 
-import "fmt"
+import (
+	"fmt"
+	"path"
+)
 
 // RestartClass is how the cluster's metadata classifies a node's restart. The values are those of fsm/metadata.
 type RestartClass string
@@ -24,6 +27,9 @@ type RecoveryPlan struct {
 
 // PlanRecovery evaluates the inspection for a restart class, and changes nothing. disk is set for commit.durability=disk.
 func (f *Found) PlanRecovery(class RestartClass, disk bool) RecoveryPlan {
+	if class == ProcessCrash && f.postponedLossy {
+		class = LossyPower
+	}
 	plan := RecoveryPlan{Lossy: class == LossyPower || class == LossyMedia}
 	f = f.asRecovered(plan)
 	plan.End = max(f.end, f.state.start)
@@ -33,6 +39,15 @@ func (f *Found) PlanRecovery(class RestartClass, disk bool) RecoveryPlan {
 		plan.Reason = f.detail
 	}
 	return plan
+}
+
+// Postpone records that a plan is not executed yet. If this process is killed first, the next one must still know that unsynced data
+// may be missing, or it would take the gaps for damaged ranges. The record needs no fsync, because a power loss says the same.
+func (f *Found) Postpone(plan RecoveryPlan) error {
+	if !plan.Lossy {
+		return nil
+	}
+	return writeFileAt(f.dir.fs, path.Join(f.path, lossyFile), 0, nil)
 }
 
 // trustedHighWatermark returns the high watermark to recover with. After a lossy restart it covers only synced data: a disk that

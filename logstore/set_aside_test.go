@@ -77,6 +77,22 @@ func TestRecoverySetsAsideWhatItCuts(t *testing.T) {
 	}
 }
 
+func TestPostponedRecoveryStaysLossyAfterAKill(t *testing.T) {
+	d, found, _ := crashWithDamage(t)
+	plan := found.PlanRecovery(LossyPower, false)
+	require.NoError(t, found.Postpone(plan))
+	require.NoError(t, d.Close())
+	d.open()
+	in, err := d.Inspect(t.Context(), 1, nil)
+	require.NoError(t, err)
+	require.Equal(t, plan, in.Logs[0].PlanRecovery(ProcessCrash, false))
+
+	l, err := in.Logs[0].Open(testConfig(), plan)
+	require.NoError(t, err)
+	_, err = d.mem.Stat(l.file(lossyFile))
+	require.ErrorIs(t, err, fs.ErrNotExist)
+}
+
 func TestRecoveryWithoutSpaceCutsNothingAndCanBeRetried(t *testing.T) {
 	d, found, before := crashWithDamage(t)
 	plan := found.PlanRecovery(LossyPower, false)

@@ -56,6 +56,12 @@ func (m *Manager) queueRepair(rec *metadata.Partition, s *damagedLog, reason str
 	}
 	m.opt.Logger.Warn("replica damaged: repairing it from its leader", "partition", id.String(), "reason", reason)
 	m.damage(id)
+	if s.found == nil {
+		return
+	}
+	if err := s.found.Postpone(s.plan); err != nil {
+		m.opt.Logger.Warn("cannot record that a log awaits its recovery", "partition", id.String(), "err", err)
+	}
 }
 
 // repair opens a damaged replica after the metadata has recorded the damage: with its valid prefix, or empty. The leader sends the rest.
