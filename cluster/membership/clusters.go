@@ -1,15 +1,17 @@
 package membership
 
 import (
+	"context"
 	"errors"
+	"net"
 	"slices"
 
 	"github.com/hashicorp/memberlist"
 )
 
-// Clusters with the same name share a gossip label, so one wrong address in cluster.join would merge their pools for good. A node
+// Clusters with the same name share a gossip label, so one wrong address in cluster.join would merge their pools permanently. A node
 // therefore admits only the nodes of its own cluster, and those that have none yet. Without a cluster of its own, it goes by its seeds:
-// the nodes whose gossip address is in its join list. Seeds of another cluster are remembered, because they may show that this node was
+// the nodes that its join list names or resolves to. Seeds of another cluster are remembered, because they may show that this node was
 // started on the wrong volume.
 
 var errForeign = errors.New("it belongs to another cluster")
@@ -51,6 +53,40 @@ func (t *table) admits(clusterID string) bool {
 	return seeds[clusterID] == most
 }
 
+// resolveSeed records the IP addresses of an entry of the join list, which need not be spelled as its node advertises itself.
+func (m *Membership) resolveSeed(address string) error {
+	host, port, err := net.SplitHostPort(address)
+	if err != nil {
+		return err
+	}
+	ips := []net.IP{net.ParseIP(host)}
+	if ips[0] == nil {
+		ctx, cancel := context.WithTimeout(m.ctx, refreshTimeout)
+		defer cancel()
+		if ips, err = m.opt.Resolve(ctx, host); err != nil {
+			return err
+		}
+	}
+	var resolved []string
+	for _, ip := range ips {
+		resolved = append(resolved, net.JoinHostPort(ip.String(), port))
+	}
+	m.table.mu.Lock()
+	defer m.table.mu.Unlock()
+	m.table.resolved[address] = resolved
+	return nil
+}
+
+// resolvesTo reports whether an entry of the join list last resolved to an IP address and port. The caller holds mu.
+func (t *table) resolvesTo(address string) bool {
+	for _, resolved := range t.resolved {
+		if slices.Contains(resolved, address) {
+			return true
+		}
+	}
+	return false
+}
+
 // NotifyAlive keeps the nodes of other clusters out of memberlist. It cannot remove one that got in before it had a cluster. That node's
 // updates pass, so that its true cluster id is known, and the table hides it.
 func (d *delegate) NotifyAlive(n *memberlist.Node) error {
@@ -61,7 +97,8 @@ func (d *delegate) NotifyAlive(n *memberlist.Node) error {
 	t := &d.m.table
 	t.mu.Lock()
 	defer t.mu.Unlock()
-	isSeed := described.GossipAddress != t.self.GossipAddress && slices.Contains(d.m.opt.Join, described.GossipAddress)
+	listed := slices.Contains(d.m.opt.Join, described.GossipAddress) || t.resolvesTo(n.Address())
+	isSeed := listed && described.GossipAddress != t.self.GossipAddress
 	outdated := described.ClusterID == "" && t.seeds[described.GossipAddress].DirectoryID == described.DirectoryID
 	if isSeed && !outdated {
 		t.seeds[described.GossipAddress] = described

@@ -2,6 +2,7 @@ package membership
 
 import (
 	"fmt"
+	"net"
 	"slices"
 	"testing"
 
@@ -53,4 +54,20 @@ func TestMergedTableSeparates(t *testing.T) {
 	require.Equal(t, []Member{ours}, m.Members())
 	_, changed := m.table.set(Member{NodeID: 1, DirectoryID: "b1", ClusterID: "b", State: Dead})
 	require.False(t, changed, "the death of another cluster's node is no hint about ours")
+}
+
+func TestSeedMayBeSpelledDifferently(t *testing.T) {
+	for advertised, listed := range map[string]string{"127.0.0.1": "localhost", "localhost": "127.0.0.1"} {
+		seedOpt, blankOpt := testOptions(t, 1, address(t)), testOptions(t, 2, address(t))
+		_, port, err := net.SplitHostPort(seedOpt.Bind)
+		require.NoError(t, err)
+		seedOpt.ClusterID, seedOpt.Advertise = "a", net.JoinHostPort(advertised, port)
+		blankOpt.ClusterID, blankOpt.Join = "", []string{net.JoinHostPort(listed, port)}
+		seed, blank := start(t, seedOpt), start(t, blankOpt)
+		t.Cleanup(func() { seed.kill(t) })
+		t.Cleanup(func() { blank.kill(t) })
+		eventually(t, "the seed", sees(blank, 1, Alive))
+		require.True(t, blank.Admits("a"), listed)
+		require.False(t, blank.Admits("b"), listed)
+	}
 }

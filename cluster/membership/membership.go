@@ -128,6 +128,7 @@ func New(opt Options) (*Membership, error) {
 	}
 	m.ctx, m.cancel = context.WithCancel(context.Background())
 	m.table.nodes, m.table.seeds = map[memberKey]entry{}, map[string]meta{}
+	m.table.resolved = map[string][]string{}
 	m.table.self = meta{
 		NodeID: opt.NodeID, DirectoryID: opt.DirectoryID, ClusterID: opt.ClusterID,
 		RaftAddress: opt.RaftAddress, GossipAddress: opt.Advertise,
@@ -258,6 +259,15 @@ func (m *Membership) rejoin(addresses []string) {
 	if list == nil {
 		return
 	}
+	var lookups sync.WaitGroup // all before the first join, whose response may describe every seed
+	for _, a := range addresses {
+		lookups.Go(func() {
+			if err := m.resolveSeed(a); err != nil {
+				m.log.Debug("cannot resolve a seed", "address", a, "err", err)
+			}
+		})
+	}
+	lookups.Wait()
 	for _, a := range addresses {
 		if _, err := list.Join([]string{a}); err != nil {
 			m.log.Debug("cannot join a node", "address", a, "err", err)

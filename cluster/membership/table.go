@@ -15,7 +15,9 @@ type table struct {
 	self  meta
 	nodes map[memberKey]entry
 	seeds map[string]meta // by address in the join list
-	sets  int64           // calls of set
+
+	resolved map[string][]string // IP addresses with port, by entry of the join list
+	sets     int64               // calls of set
 }
 
 // memberKey keeps equal node ids of different clusters apart.
