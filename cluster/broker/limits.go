@@ -103,7 +103,8 @@ func serverUsage(s transport.Usage) []dialect.LimitUsage {
 	case s.MemoryWait >= memoryWaitNear:
 		memory.State = dialect.LimitNear
 	}
-	request := newWriteUsage("limits.request_max_bytes", s.Oversized, s.RequestMax, fmt.Sprintf(
+	// Only a warning: it affects one client, and any client can cause it.
+	request := newUsage("limits.request_max_bytes", s.Oversized, s.RequestMax, fmt.Sprintf(
 		"a Produce request of %d bytes was rejected, and its retries will be; lower the producer's request size to %d bytes, or raise "+
 			"limits.request_max_bytes, which the container's memory limit caps", s.Oversized, s.RequestMax))
 	return []dialect.LimitUsage{connections, memory, request}

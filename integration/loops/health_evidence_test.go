@@ -51,6 +51,6 @@ func TestHealthReportsOversizedProduceRequests(t *testing.T) {
 			producer.TryProduce(t.Context(), record, nil)
 		}
 		r := c.CLI("health")
-		return e2e.Check(r.Code != 0 && strings.Contains(r.Stdout, "limits.request_max_bytes"), r)
+		return e2e.Check(r.Code == 0 && strings.Contains(r.Stdout, "limits.request_max_bytes"), r)
 	})
 }
