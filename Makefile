@@ -263,7 +263,7 @@ doctor: build ## plant faults one by one: doctor must name each; search debug bu
 
 .PHONY: racks
 racks: build ## kill and isolate each of three racks of 6 and 12 nodes, and compare with what topic safety predicts
-	$(LOOP) -run 'TestRack|TestHealthDoesNotBelieve|TestBlankNodeJoins'
+	$(LOOP) -run 'TestRack|TestRoles|TestHealthDoesNotBelieve|TestBlankNodeJoins'
 
 .PHONY: low-bandwidth
 low-bandwidth: build ## replicate a burst of large records over links of 6.4 Mbit/s

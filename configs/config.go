@@ -33,6 +33,7 @@ type Config struct {
 type Node struct {
 	ID         int32  `key:"id" default:"1" unit:"number"`
 	Rack       string `key:"rack" default:""`
+	Roles      string `key:"roles" default:"broker,controller"`
 	DataDir    string `key:"data_dir" default:"/var/lib/cordwood" unit:"path"`
 	BootIDFile string `key:"boot_id_file" default:"/proc/sys/kernel/random/boot_id" unit:"path"`
 }

@@ -15,6 +15,9 @@ node:
   id: 1
   # Rack or zone of this node. The replicas of a partition are spread over racks.
   rack: ""
+  # A broker holds replicas and serves clients, and a controller may vote on metadata: "broker,controller", "controller" or "broker".
+  # With "broker,fallback-controller" the node may vote unless the cluster has a controller-only node.
+  roles: broker,controller
   # Directory for everything the node stores. Only one process can use it at a time.
   data_dir: /var/lib/cordwood
   # File whose contents change at every boot. If it is unreadable, every unclean shutdown is treated as a power loss.

@@ -228,7 +228,7 @@ func (r *fileReader) leaf(n *yaml.Node, k Key) {
 	case isNull(n):
 		r.errorf(n, "%s has no value", k.Name)
 		return
-	case (k.kind == listType || k.Name == keyCreateTopics) && n.Kind == yaml.SequenceNode:
+	case (k.kind == listType || k.Name == keyCreateTopics || k.Name == keyRoles) && n.Kind == yaml.SequenceNode:
 		list := []string{}
 		for _, e := range n.Content {
 			e = resolve(e)
@@ -239,8 +239,11 @@ func (r *fileReader) leaf(n *yaml.Node, k Key) {
 			list = append(list, k.normalize(e.Value))
 		}
 		v.value = list
-		if k.Name == keyCreateTopics {
+		switch k.Name {
+		case keyCreateTopics:
 			v.value = joinTopics(list)
+		case keyRoles:
+			v.value = canonicalRoles(strings.Join(list, ","))
 		}
 	case k.kind == listType:
 		r.errorf(n, "%s must be a list: [%s]", k.Name, n.Value)

@@ -22,6 +22,14 @@ func (l endpoints) named(name string) endpoint {
 	return endpoint{}
 }
 
+// freePort returns the first port from this one on that no endpoint has.
+func (l endpoints) freePort(port int) int {
+	for slices.ContainsFunc(l, func(e endpoint) bool { return e.port == strconv.Itoa(port) }) {
+		port++
+	}
+	return port
+}
+
 func (e endpoint) bind() string { return net.JoinHostPort(cmp.Or(e.host, "0.0.0.0"), e.port) }
 
 // The forms of endpoint lists.
@@ -95,6 +103,9 @@ func (t *translation) network() {
 
 	interBroker := t.take("inter.broker.listener.name", "security.inter.broker.protocol")
 	name := cmp.Or(strings.ToLower(interBroker.value), "plaintext")
+	if len(t.listeners) == 0 && t.get(keyRoles) == controllerOnly {
+		t.addInterBrokerListener(name, host, bound, t.settings[keyRoles].origin)
+	}
 	if len(t.listeners) == 0 { // Kafka's default listener has the address of our internal one
 		t.listeners = []string{"internal"}
 		old := t.take("advertised.host.name")
@@ -141,10 +152,7 @@ type quorum struct {
 
 func (t *translation) readQuorum() quorum {
 	roles := t.take("process.roles")
-	if strings.EqualFold(roles.value, "controller") {
-		t.fail(roles.origin, "dedicated controllers are not supported: every node is a broker and can be elected controller. "+
-			"Remove this node, and list the brokers as the quorum voters")
-	}
+	t.roles(roles)
 	p, form := t.take("controller.quorum.voters"), voterForm
 	if p.value == "" {
 		p, form = t.take("controller.quorum.bootstrap.servers"), addressForm
@@ -164,10 +172,7 @@ func (t *translation) readQuorum() quorum {
 
 // placeRaft chooses Raft's port if there is no controller listener. Such brokers often serve clients on 9093.
 func (t *translation) placeRaft(q quorum, bound endpoints, origin string) {
-	port := 9093
-	for slices.ContainsFunc(bound, func(e endpoint) bool { return e.port == strconv.Itoa(port) }) {
-		port++
-	}
+	port := bound.freePort(9093)
 	t.set("raft.bind", endpoint{port: cmp.Or(q.self.port, strconv.Itoa(port))}.bind(), cmp.Or(q.origin, origin))
 }
 

@@ -122,7 +122,7 @@ func TestTranslatesListenersAndVoters(t *testing.T) {
 		"one voter": {env: kraft + voters + "2@kafka:29093 KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://localhost:9092",
 			want: "cluster.join= listeners.plaintext.advertise=localhost:9092"},
 		"broker only": {env: voters + "1@a:9093 KAFKA_NODE_ID=4 KAFKA_PROCESS_ROLES=broker KAFKA_LISTENERS=PLAINTEXT://d:9092",
-			want: "cluster.join=a:7946 gossip.advertise=d:7946 raft.advertise=d:9093"},
+			want: "cluster.join=a:7946 gossip.advertise=d:7946 raft.advertise=d:9093 node.roles=broker,fallback-controller"},
 		"bootstrap servers": {env: kraft + "KAFKA_CONTROLLER_QUORUM_BOOTSTRAP_SERVERS=a:29093,box:29093",
 			want: "cluster.join=a:7946,box:7946 gossip.advertise=box:7946"},
 		"ZooKeeper": {env: "KAFKA_ZOOKEEPER_CONNECT=z:2181 KAFKA_ADVERTISED_LISTENERS=PLAINTEXT://k:9093",
@@ -130,10 +130,12 @@ func TestTranslatesListenersAndVoters(t *testing.T) {
 		"ZooKeeper cluster": {env: "KAFKA_ZOOKEEPER_CONNECT=z:2181 KAFKA_BROKER_ID=2", fault: "CORDWOOD_CLUSTER_JOIN"},
 		"ZooKeeper cluster with join": {env: "KAFKA_ZOOKEEPER_CONNECT=z:2181 KAFKA_BROKER_ID=2 CORDWOOD_CLUSTER_JOIN=a:7946,box:7946",
 			want: "gossip.advertise=box:7946", warning: "KAFKA_ZOOKEEPER_CONNECT"},
-		"not a voter":     {env: kraft + voters + "1@a:29093", fault: "matches no entry"},
-		"shared host":     {env: kraft + voters + "1@a:1,2@a:2", fault: "their own gossip port"},
-		"controller only": {env: "KAFKA_PROCESS_ROLES=controller", fault: "dedicated controllers"},
-		"malformed":       {env: "KAFKA_LISTENERS=k:9092", fault: `"k:9092" is not NAME://host:port`},
+		"not a voter": {env: kraft + voters + "1@a:29093", fault: "matches no entry"},
+		"shared host": {env: kraft + voters + "1@a:1,2@a:2", fault: "their own gossip port"},
+		"controller only": {env: voters + "1@a:9093 KAFKA_NODE_ID=1 KAFKA_PROCESS_ROLES=controller KAFKA_LISTENERS=CONTROLLER://:9093",
+			want:    "node.roles=controller inter_broker_listener=plaintext listeners.plaintext.advertise=a:9092 raft.advertise=a:9093",
+			warning: "also opens the listener PLAINTEXT"},
+		"malformed": {env: "KAFKA_LISTENERS=k:9092", fault: `"k:9092" is not NAME://host:port`},
 	})
 }
 

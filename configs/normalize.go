@@ -21,6 +21,8 @@ func (k Key) normalize(s string) string {
 	switch {
 	case k.Name == "inter_broker_listener":
 		return strings.ToLower(trimmed)
+	case k.Name == keyRoles:
+		return canonicalRoles(s)
 	case k.Name == "topics.cleanup_policy":
 		return strings.Join(commaList(strings.ToLower(s)), ",")
 	case k.Name == "topics.min_acks" && trimmed == "-1":

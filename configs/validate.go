@@ -75,6 +75,9 @@ func (c *checker) node() {
 	if n.ID < 0 {
 		c.errorf("node.id", "%d is negative", n.ID)
 	}
+	if !slices.Contains(nodeRoles, n.Roles) {
+		c.errorf(keyRoles, "%q is not one of %q", n.Roles, nodeRoles)
+	}
 	if n.DataDir == "" {
 		c.errorf("node.data_dir", "is empty; set the directory for the node's data")
 	}

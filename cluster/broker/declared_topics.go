@@ -162,13 +162,24 @@ func sortedPolicies(list string) []string {
 	return slices.Sorted(strings.SplitSeq(strings.ReplaceAll(list, " ", ""), ","))
 }
 
+// expectedBrokers is expectedNodes without those that have registered as controller-only, but at least 1.
+func (d *declaredTopics) expectedBrokers(image *metadata.Image) int {
+	expected := d.expectedNodes
+	for node := range image.Brokers() {
+		if !node.HostsReplicas() {
+			expected--
+		}
+	}
+	return max(1, expected)
+}
+
 // create sends a request for one topic, so that an error of the whole request affects no other.
 func (d *declaredTopics) create(ctx context.Context, t configs.DeclaredTopic) error {
 	// The controller caps the default replication factor at the nodes that it knows, which are few while a cluster forms.
 	image := d.image()
 	needed := int(t.Replicas)
 	if needed < 0 {
-		needed = min(image.DynamicConfigs(metadata.NoNode).Int(metadata.SettingReplicationFactor, d.defaultReplicas), d.expectedNodes)
+		needed = min(image.DynamicConfigs(metadata.NoNode).Int(metadata.SettingReplicationFactor, d.defaultReplicas), d.expectedBrokers(image))
 	}
 	if joined := image.PlaceableBrokers(); joined < needed && d.expectedNodes > 1 {
 		return fmt.Errorf("%w: %d, for %d replicas", errTooFewNodes, joined, needed)

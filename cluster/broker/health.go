@@ -108,7 +108,7 @@ func (b *Broker) probeKafka(ctx context.Context, addr string, saslRequired bool)
 	if err != nil {
 		return err
 	}
-	if len(resp.Brokers) == 0 {
+	if len(resp.Brokers) == 0 && b.roles() != metadata.ControllerOnly {
 		return errors.New("the Metadata response lists no brokers")
 	}
 	return nil

@@ -127,14 +127,14 @@ func (v *exporterView) reportsCluster() bool {
 func (e *exporter) nodes(v *exporterView, set gauge) {
 	if v.reportsCluster() {
 		alive := 0
-		for n := range v.img.Brokers() {
+		for n := range v.img.ReplicaHosts() {
 			if !v.down(n.ID) {
 				alive++
 			}
 		}
 		set(e.brokers, float64(alive))
 	}
-	if me := v.img.Broker(e.b.cfg.Node.ID); me != nil {
+	if me := v.img.Broker(e.b.cfg.Node.ID); me.HostsReplicas() {
 		at := me.Listeners[e.b.cfg.InterBrokerListener]
 		set(e.brokerInfo, 1, strconv.Itoa(int(me.ID)), net.JoinHostPort(at.Host, strconv.Itoa(int(at.Port))))
 	}

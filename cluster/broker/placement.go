@@ -11,7 +11,7 @@ func (b *Broker) addPlacementFacts(f *dialect.NodeFacts, image *metadata.Image) 
 	f.PausedCopies = b.replicas.PausedCopies()
 	f.MaxReplicas = image.DynamicConfigs(me).Int(metadata.SettingMaxPartitions, b.cfg.Limits.PartitionsMax)
 	f.SharedBytes = map[int32]int64{}
-	for n := range image.Brokers() {
+	for n := range image.ReplicaHosts() {
 		f.SharedBytes[n.ID] = 0
 	}
 }

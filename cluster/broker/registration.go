@@ -4,6 +4,7 @@ import (
 	"fmt"
 	"net"
 	"strconv"
+	"time"
 
 	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -15,6 +16,9 @@ import (
 
 // registration builds the registration of this process.
 func (b *Broker) registration() (*kmsg.BrokerRegistrationRequest, error) {
+	if err := b.checkRolesLevel(); err != nil {
+		return nil, err
+	}
 	s := b.dir.Session()
 	me, err := incarnation(s.Incarnation)
 	if err != nil {
@@ -28,9 +32,16 @@ func (b *Broker) registration() (*kmsg.BrokerRegistrationRequest, error) {
 		Broker: metadata.Broker{
 			ID: b.cfg.Node.ID, Incarnation: me.String(), DirectoryID: s.DirectoryID, Rack: b.cfg.Node.Rack,
 			Listeners: make(map[string]metadata.Endpoint, len(b.cfg.Listeners)), RaftAddress: b.cfg.Raft.Advertise,
-			MinLevel: metadata.MinLevel, MaxLevel: metadata.LatestLevel, Version: b.opt.Version,
+			MinLevel: metadata.MinLevel, MaxLevel: metadata.LatestLevel, Version: b.opt.Version, Roles: b.roles(),
 		},
 		Clean: s.CleanFlag && b.inspection.Clean, Mismatch: s.Older || s.CleanFlag && !b.inspection.Clean, BootOK: s.BootKnown,
+	}
+	restored, err := b.dir.MetadataRestored()
+	if err != nil {
+		return nil, err
+	}
+	if restored || b.dir.Copied() {
+		r.ProducerIDFloor = metadata.ProducerIDFloorAt(time.Now().UnixMilli())
 	}
 	for name, l := range b.cfg.Listeners {
 		host, port, err := net.SplitHostPort(l.Advertise)
@@ -51,6 +62,29 @@ func (b *Broker) registration() (*kmsg.BrokerRegistrationRequest, error) {
 		r.Earlier = append(r.Earlier, metadata.EarlierIncarnation{ID: id.String(), SameBoot: e.SameBoot})
 	}
 	return dialect.NewRegistration(cluster, r)
+}
+
+// roles returns node.roles.
+func (b *Broker) roles() metadata.Roles {
+	if b.cfg.Node.Roles == metadata.BothRoles.String() {
+		return metadata.BothRoles
+	}
+	return metadata.Roles(b.cfg.Node.Roles)
+}
+
+// checkRolesLevel keeps a node with a single role from registering with a controller of an earlier release, which would give it both.
+func (b *Broker) checkRolesLevel() error {
+	if roles := b.roles(); roles == metadata.BothRoles || roles == metadata.FallbackController {
+		return nil
+	}
+	image := b.controller.Image()
+	if image.ClusterID() == "" {
+		return metadata.ErrNoController
+	}
+	if err := metadata.CheckLevel(image.Level(), metadata.RolesLevel); err != nil {
+		return fmt.Errorf("node.roles: %w", err)
+	}
+	return nil
 }
 
 // restartClass returns how the controller classified this restart at the registration with this epoch. If that registration was replaced,

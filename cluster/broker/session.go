@@ -130,12 +130,18 @@ func (s *session) registerOnce(ctx context.Context) (int64, error) {
 	ctx, cancel := context.WithTimeout(ctx, controllerTimeout)
 	defer cancel()
 	req, err := s.request()
+	if errors.Is(err, metadata.ErrLevel) || errors.Is(err, metadata.ErrNoController) {
+		return 0, err // this node's metadata may be catching up
+	}
 	if err != nil {
 		return 0, refusedError{err}
 	}
 	resp, err := s.up.register(ctx, req)
 	if err != nil {
 		return 0, err
+	}
+	if why, refused := dialect.Field(&resp.UnknownTags, dialect.TagRolesRefused); refused {
+		return 0, refusedError{fmt.Errorf("node.roles: %s. Start the node with its previous roles", why)}
 	}
 	switch err := kerr.ErrorForCode(resp.ErrorCode); {
 	case err == nil:

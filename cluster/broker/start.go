@@ -303,7 +303,7 @@ func (b *Broker) openController() error {
 	var err error
 	b.controller, err = controller.New(controller.Options{
 		NodeID: c.Node.ID, DirectoryID: b.dir.Session().DirectoryID, ClusterID: b.dir.ClusterID(), ClusterName: c.Cluster.Name,
-		DataDir: c.Node.DataDir, GossipAddress: c.Gossip.Advertise, Join: c.Cluster.Join,
+		DataDir: c.Node.DataDir, GossipAddress: c.Gossip.Advertise, Join: c.Cluster.Join, Roles: b.roles(),
 		RaftBind: c.Raft.Bind, RaftAdvertise: c.Raft.Advertise, TLS: b.nodes, Secret: b.secret,
 		SecretNeeded:     c.Access.Mode == string(api.AccessEnforce) && b.secret.Known(),
 		HeartbeatTimeout: c.Raft.HeartbeatTimeout.Std(), ElectionTimeout: c.Raft.ElectionTimeout.Std(),

@@ -18,6 +18,8 @@ const (
 	bootstrapConflict                        // an operator must act: the nodes' configurations contradict each other
 )
 
+const noFounder = "no node of cluster.join has the controller role in node.roles"
+
 // bootstrapState is the input of decideBootstrap.
 type bootstrapState struct {
 	Self probeResponse
@@ -55,7 +57,7 @@ func commonLevel(self probeResponse, responses []probeResponse) int32 {
 
 // decideBootstrap returns the next action of a node without raft state, and the reason. Only the node with the lowest id in
 // cluster.join bootstraps, and only after every listed node has reported no cluster and the same list. A node that sees an existing
-// cluster never bootstraps.
+// cluster never bootstraps. Broker-only nodes are passed over.
 func decideBootstrap(f bootstrapState) (bootstrapAction, string) {
 	if f.Self.HasState {
 		return bootstrapJoin, "this node has raft state"
@@ -65,6 +67,9 @@ func decideBootstrap(f bootstrapState) (bootstrapAction, string) {
 	}
 	join := joinSet(f.Self.Join)
 	if len(join) == 0 || len(join) == 1 && join[0] == f.Self.GossipAddress {
+		if f.Self.Roles == metadata.BrokerOnly {
+			return bootstrapConflict, noFounder
+		}
 		return bootstrapCreate, "a cluster of one"
 	}
 	for _, id := range f.Seen {
@@ -110,12 +115,16 @@ func decideBootstrap(f bootstrapState) (bootstrapAction, string) {
 		if !slices.Equal(joinSet(a.Join), join) {
 			return bootstrapConflict, fmt.Sprintf("node %d has another cluster.join: %s", a.NodeID, strings.Join(joinSet(a.Join), ","))
 		}
-		if a.NodeID < smallest.NodeID {
+		precedes := a.NodeID < smallest.NodeID || smallest.Roles == metadata.BrokerOnly
+		if precedes && a.Roles != metadata.BrokerOnly {
 			smallest = a
 		}
 	}
 	if len(missing) > 0 {
 		return bootstrapWait, "no response yet from " + strings.Join(missing, ", ")
+	}
+	if smallest.Roles == metadata.BrokerOnly {
+		return bootstrapConflict, noFounder
 	}
 	if smallest.NodeID != f.Self.NodeID {
 		return bootstrapWait, fmt.Sprintf("node %d creates the cluster", smallest.NodeID)

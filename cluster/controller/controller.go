@@ -258,7 +258,7 @@ func (c *Controller) self() probeResponse {
 		Join: c.opt.Join, MaxLevel: metadata.LatestLevel, Process: c.process, Age: c.opt.Directory.Age(),
 		CheckingRestore: c.checkingRestore.Load(),
 		Original:        !c.unconfirmedCopy.Load(),
-		Clean:           c.opt.Directory.Clean(), Bans: c.unreplicatedBans(),
+		Clean:           c.opt.Directory.Clean(), Bans: c.unreplicatedBans(), Roles: c.opt.Roles,
 	}
 	if c.ready.Load() {
 		_, a.Leader = c.node.raft.LeaderWithID()

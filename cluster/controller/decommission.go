@@ -54,7 +54,7 @@ func (f *voterState) planDeparture(servers []raft.Server, voters int) *voterChan
 		case stage < evacuated || s.Suffrage != raft.Voter:
 		case voters <= f.Limit:
 			for _, next := range servers {
-				if next.Suffrage != raft.Voter && f.Departures[next.ID] == 0 && f.caughtUp(next.ID) && f.quorumWith(next.ID, "") {
+				if f.promotable(next) {
 					return &voterChange{addVoter, next.ID, next.Address, "it replaces " + string(s.ID) + ", which is being decommissioned"}
 				}
 			}

@@ -27,6 +27,7 @@ var codes = []struct {
 	{metadata.ErrInvalidUpdate, kerr.InvalidUpdateVersion.Code},
 	{metadata.ErrIneligibleReplica, kerr.IneligibleReplica.Code},
 	{metadata.ErrInvalidRequest, kerr.InvalidRequest.Code},
+	{metadata.ErrInfeasible, kerr.InvalidRegistration.Code},
 	{metadata.ErrLevel, kerr.UnsupportedVersion.Code},
 }
 

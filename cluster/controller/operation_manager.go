@@ -104,7 +104,7 @@ func (c *Controller) collectUsage(ctx context.Context, image *metadata.Image) co
 	var mu sync.Mutex
 	var wait sync.WaitGroup
 	usage := control.Usage{}
-	for b := range image.Brokers() {
+	for b := range image.ReplicaHosts() {
 		if !b.Alive() {
 			continue
 		}

@@ -34,6 +34,7 @@ type Options struct {
 	DataDir       string   // raft's files live in DataDir/raft
 	GossipAddress string   // advertised gossip address, in the form used in Join
 	Join          []string // cluster.join
+	Roles         metadata.Roles
 
 	RaftBind      string // host:port to listen on
 	RaftAdvertise string // name:port that other nodes dial

@@ -65,6 +65,8 @@ type probeResponse struct {
 	Ban banKind `json:"fate,omitempty"`
 	// Bans come from a recovery on this node and are not in its metadata yet.
 	Bans []metadata.DirectoryBan `json:"bans,omitempty"`
+	// Roles are those of the node's configuration, which the controller may yet refuse.
+	Roles metadata.Roles `json:"roles,omitempty"`
 }
 
 func (a probeResponse) serverID() raft.ServerID { return serverID(a.NodeID, a.DirectoryID) }

@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"errors"
 	"fmt"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -27,8 +28,11 @@ func (c *Controller) BrokerRegistration(ctx context.Context, req *kmsg.BrokerReg
 		resp.ErrorCode = kerr.InconsistentClusterID.Code
 		return resp
 	}
-	epoch, err := c.register(ctx, req)
+	epoch, err := c.register(ctx, term, req)
 	term.logRejection(req.BrokerID, "registration", err)
+	if errors.Is(err, metadata.ErrInfeasible) {
+		resp.UnknownTags.Set(dialect.TagRolesRefused, []byte(err.Error()))
+	}
 	if resp.ErrorCode = code(err); err == nil {
 		resp.BrokerEpoch = epoch
 	}
@@ -36,13 +40,29 @@ func (c *Controller) BrokerRegistration(ctx context.Context, req *kmsg.BrokerReg
 }
 
 // register proposes a registration that the image would accept, and returns its broker epoch.
-func (c *Controller) register(ctx context.Context, req *kmsg.BrokerRegistrationRequest) (int64, error) {
+func (c *Controller) register(ctx context.Context, term *term, req *kmsg.BrokerRegistrationRequest) (int64, error) {
 	cmd, err := dialect.ReadRegistration(req)
 	if err != nil {
 		return 0, fmt.Errorf("%w: %w", metadata.ErrInvalidRequest, err)
 	}
+	if c.Image().Level() < metadata.RolesLevel {
+		cmd.ProducerIDFloor = 0
+		if cmd.Broker.Roles == metadata.FallbackController {
+			cmd.Broker.Roles = metadata.BothRoles // the same thing while no node can be controller-only
+		}
+	}
 	if err := c.Image().CheckRegistration(cmd); err != nil {
 		return 0, err
+	}
+	if old := c.Image().Broker(cmd.Broker.ID); old != nil && old.Roles != cmd.Broker.Roles {
+		// One change at a time, or two nodes could each count on the other's vote.
+		if err := term.voters.acquire(ctx); err != nil {
+			return 0, err
+		}
+		defer term.voters.release()
+		if err := c.Image().CheckRoles(old.ID, cmd.Broker.Roles, c.opt.Voters); err != nil {
+			return 0, err
+		}
 	}
 	res, err := c.Propose(ctx, cmd)
 	if err == nil {

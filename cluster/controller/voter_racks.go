@@ -39,7 +39,7 @@ func (f *voterState) rackPeers(id raft.ServerID) (peers int) {
 		return 0
 	}
 	for _, s := range f.Servers {
-		staysVoter := s.Suffrage == raft.Voter && !f.expired(s.ID) && f.Departures[s.ID] < evacuated
+		staysVoter := s.Suffrage == raft.Voter && !f.expired(s.ID) && f.Departures[s.ID] < evacuated && f.Roles[s.ID] != voteForbidden
 		if s.ID != id && staysVoter && f.Racks[s.ID] == rack {
 			peers++
 		}
@@ -47,14 +47,24 @@ func (f *voterState) rackPeers(id raft.ServerID) (peers int) {
 	return peers
 }
 
-// leastCrowdedFirst stably sorts a copy of servers by rackPeers.
+// voteCost ranks the servers as voters, the best lowest: by rackPeers, and among equals the controller-only ones first.
+func (f *voterState) voteCost(id raft.ServerID) int {
+	cost := 2 * f.rackPeers(id)
+	if f.Roles[id] != votePreferred {
+		cost++
+	}
+	return cost
+}
+
+// leastCrowdedFirst stably sorts a copy of servers by voteCost.
 func (f *voterState) leastCrowdedFirst(servers []raft.Server) []raft.Server {
 	return slices.SortedStableFunc(slices.Values(servers), func(a, b raft.Server) int {
-		return cmp.Compare(f.rackPeers(a.ID), f.rackPeers(b.ID))
+		return cmp.Compare(f.voteCost(a.ID), f.voteCost(b.ID))
 	})
 }
 
-// planSpread returns the promotion that begins to move a vote to a less crowded rack, or nil. servers are sorted by leastCrowdedFirst.
+// planSpread returns the promotion that begins to move a vote to a less crowded rack or a controller-only node, or nil.
+// servers are sorted by leastCrowdedFirst.
 func (f *voterState) planSpread(servers []raft.Server, voters int) *voterChange {
 	if voters != f.Limit || !allCaughtUp(f, servers) {
 		return nil
@@ -66,10 +76,13 @@ func (f *voterState) planSpread(servers []raft.Server, voters int) *voterChange 
 		}
 	}
 	for _, s := range servers {
-		available := s.Suffrage != raft.Voter && f.Departures[s.ID] == 0 && f.caughtUp(s.ID) && f.Steady[s.ID]
+		available := f.promotable(s) && f.Steady[s.ID]
 		if available && f.Racks[s.ID] != "" && f.rackPeers(s.ID) < f.rackPeers(crowded) {
 			why := fmt.Sprintf("rack %s has %d of %d voters", f.Racks[crowded], f.rackPeers(crowded)+1, voters)
 			return &voterChange{addVoter, s.ID, s.Address, why}
+		}
+		if available && f.displacesBroker(s.ID) {
+			return &voterChange{addVoter, s.ID, s.Address, "it is controller-only"}
 		}
 	}
 	return nil

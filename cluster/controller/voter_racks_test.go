@@ -47,6 +47,11 @@ func (w *rackWorld) run(d time.Duration, down string) (changes []string) {
 		if c == nil {
 			continue
 		}
+		if c.Action == transferLeadership {
+			next := slices.IndexFunc(w.Servers, func(s raft.Server) bool { return s.Suffrage == raft.Voter && s.ID != w.Self })
+			w.Self = w.Servers[next].ID
+			continue
+		}
 		w.Servers = slices.DeleteFunc(w.Servers, func(s raft.Server) bool { return s.ID == c.ID })
 		switch c.Action {
 		case addVoter:

@@ -27,6 +27,7 @@ type voterState struct {
 	// Racks holds the known racks, and Steady the servers to which a vote may be moved (voter_racks.go).
 	Racks  map[raft.ServerID]string
 	Steady map[raft.ServerID]bool
+	Roles  map[raft.ServerID]voteRole
 
 	Limit        int
 	ReplaceAfter time.Duration
@@ -180,6 +181,9 @@ func planVoters(f voterState) *voterChange {
 		}
 	}
 
+	if change := f.planForbiddenVote(servers, voters); change != nil {
+		return change
+	}
 	if change := f.planDeparture(servers, voters); change != nil {
 		return change
 	}
@@ -197,6 +201,9 @@ func planVoters(f voterState) *voterChange {
 	if voters > f.Limit && allCaughtUp(&f, servers) {
 		for _, s := range slices.Backward(servers) {
 			if s.Suffrage == raft.Voter && s.ID != f.Self {
+				if f.Roles[s.ID] == votePreferred && f.voteCost(f.Self) > f.voteCost(s.ID) {
+					return &voterChange{transferLeadership, f.Self, known[f.Self].Address, "a controller-only node takes its vote"}
+				}
 				return &voterChange{demoteVoter, s.ID, s.Address, fmt.Sprintf("%d voters, %d wanted", voters, f.Limit)}
 			}
 		}
@@ -204,7 +211,7 @@ func planVoters(f voterState) *voterChange {
 
 	// 5. Promote a non-voter to fill a vacancy, or to replace the node's own old voter or one that has been down for ReplaceAfter.
 	for _, s := range servers {
-		if s.Suffrage == raft.Voter || f.Departures[s.ID] != 0 || !f.caughtUp(s.ID) || !f.quorumWith(s.ID, "") {
+		if !f.promotable(s) {
 			continue
 		}
 		node, _ := splitServerID(s.ID)

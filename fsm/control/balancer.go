@@ -193,7 +193,7 @@ func nodeDown(id int32) string {
 
 // firstDown returns a node that is not alive, or nil.
 func firstDown(image *metadata.Image) *metadata.Broker {
-	for b := range image.Brokers() {
+	for b := range image.ReplicaHosts() {
 		if !b.MayLead() {
 			return b
 		}

@@ -86,7 +86,7 @@ func (l *planner) moreReplicas(p *metadata.Partition, number int, hosts map[int3
 	}
 	for len(target) < number {
 		var best *metadata.Broker
-		for b := range l.image.Brokers() {
+		for b := range l.image.ReplicaHosts() {
 			directory, excluded := p.Excluded[b.ID]
 			if excluded && directory == b.DirectoryID || l.isDemoted(b.ID) || !b.MayLead() || slices.Contains(target, b.ID) {
 				continue

@@ -33,7 +33,7 @@ type Usage map[int32]DiskUsage
 func layoutOf(image *metadata.Image, usage Usage, leaving int32) *Layout {
 	l := &Layout{}
 	index := map[int32]int{}
-	for b := range image.Brokers() {
+	for b := range image.ReplicaHosts() {
 		u, reported := usage[b.ID]
 		index[b.ID] = len(l.Nodes)
 		l.Nodes = append(l.Nodes, NodeLoad{
@@ -82,13 +82,14 @@ func planOperation(
 		return nil, err
 	}
 	var obstacles []string
-	for b := range image.Brokers() {
+	for b := range image.ReplicaHosts() {
 		if _, reported := usage[b.ID]; !reported && b.MayLead() && b.ID != spec.Node {
 			obstacles = append(obstacles, noReport(b.ID))
 		}
 	}
 	if spec.Kind == metadata.OperationDecommission {
-		if left := image.PlaceableBrokers() - 1; left < voters {
+		mayVote := image.MayVote(spec.Node, image.Broker(spec.Node).Roles)
+		if left := image.PossibleVotersWithout(spec.Node); mayVote && left < voters {
 			obstacles = append(obstacles, fmt.Sprintf("too few nodes: raft.voters is %d and %d would be left: add a node, or lower raft.voters",
 				voters, left))
 		}

@@ -50,6 +50,7 @@ func (s *State) registerBroker(index uint64, c *RegisterBroker) Result {
 	case RestartLossyPower:
 		b.LossPower = b.Epoch
 	}
+	s.head.nextPID = max(s.head.nextPID, c.ProducerIDFloor)
 	before := s.pendingElections([]int32{b.ID})
 	s.putBroker(&b)
 	s.brokerEvent(EventBrokerRegistered, b.ID, "broker epoch %d, restart class %s, version %s", b.Epoch, b.Class, b.Version)
@@ -89,7 +90,7 @@ func (i *Image) CheckRegistration(c *RegisterBroker) error {
 		return reject(ErrDuplicateBroker, "node %d is alive with data directory %s; %s may take its id when that process has exited",
 			b.ID, old.DirectoryID, b.DirectoryID)
 	}
-	return nil
+	return i.CheckRoles(b.ID, b.Roles, 1) // the controller also checks raft.voters, which is not in the metadata
 }
 
 // classify decides what a restart may have lost. known: the controller's last incarnation of this node is one that the

@@ -27,7 +27,7 @@ var commandKinds = map[Kind]struct {
 	empty   func() Command
 }{
 	KindSetCluster:         {1, MinLevel, func() Command { return new(SetCluster) }},
-	KindRegisterBroker:     {1, MinLevel, func() Command { return new(RegisterBroker) }},
+	KindRegisterBroker:     {2, MinLevel, func() Command { return new(RegisterBroker) }},
 	KindFenceBrokers:       {1, MinLevel, func() Command { return new(FenceBrokers) }},
 	KindUnfenceBroker:      {1, MinLevel, func() Command { return new(UnfenceBroker) }},
 	KindUnregisterBroker:   {1, MinLevel, func() Command { return new(UnregisterBroker) }},
@@ -109,6 +109,10 @@ func writtenVersion(cmd Command) uint16 {
 		}
 	case KindReassign, KindBeginOperation, KindUpdateMirror:
 		if NeedsLevel(cmd) >= PartialFailureLevel {
+			return 2
+		}
+	case KindRegisterBroker:
+		if NeedsLevel(cmd) >= RolesLevel {
 			return 2
 		}
 	case KindAlterBrokerConfigs:

@@ -224,6 +224,8 @@ func samples(level int32) []Command {
 		return append(importSamples(), mirrorSamples()...)
 	case ShareGroupsLevel:
 		return nil
+	case RolesLevel:
+		return []Command{&RegisterBroker{Broker: Broker{ID: 2, Incarnation: "i", DirectoryID: "d", Roles: ControllerOnly}, ProducerIDFloor: 7}}
 	case RepairLevel:
 		return []Command{&GiveUpRanges{Broker: BrokerEpoch{ID: 2, Epoch: 17}, Items: []RangeLoss{{
 			Partition: record.PartitionID{Topic: record.TopicID{1, 2, 3}, Partition: 4}, LeaderEpoch: 3,

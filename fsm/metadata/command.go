@@ -100,6 +100,8 @@ type RegisterBroker struct {
 	// Mismatch: the clean flag was set, but ends or sizes did not match. Bytes that were fsynced are missing.
 	Mismatch bool `json:"mismatch,omitempty"`
 	BootOK   bool `json:"bootOk"` // the current boot id is readable
+	// ProducerIDFloor is the lowest producer id that may be allocated from now on. See ProducerIDFloorAt.
+	ProducerIDFloor int64 `json:"producerIdFloor,omitempty"`
 }
 
 // EarlierIncarnation is an incarnation that session.json remembers.

@@ -93,7 +93,7 @@ func (s *State) excludedAfter(p *Partition, target []int32) map[int32]string {
 		return p.Excluded
 	}
 	excluded := map[int32]string{}
-	for b := range s.head.Brokers() {
+	for b := range s.head.ReplicaHosts() {
 		if !slices.Contains(target, b.ID) {
 			excluded[b.ID] = b.DirectoryID
 		}

@@ -50,10 +50,17 @@ const ShareGroupsLevel int32 = 14
 // RepairLevel adds giving up damaged ranges. Their repair needs no metadata level.
 const RepairLevel int32 = 15
 
+// RolesLevel adds node roles, and skips producer ids when a node registers with a restored data directory.
+const RolesLevel int32 = 16
+
 // NeedsLevel is the lowest finalised metadata level at which a command may be proposed: a node of a lower one could not apply it.
 func NeedsLevel(cmd Command) int32 {
 	need := MinLevel
 	switch c := cmd.(type) {
+	case *RegisterBroker:
+		if c.Broker.Roles != BothRoles || c.ProducerIDFloor != 0 {
+			need = RolesLevel
+		}
 	case *CreateTopics:
 		for i := range c.Topics {
 			need = max(need, c.Topics[i].NeedsLevel())

@@ -130,7 +130,7 @@ func (i *Image) Retired(directoryID string) bool {
 // PlaceableBrokers counts the nodes that may get new replicas, including those that are down.
 func (i *Image) PlaceableBrokers() int {
 	n := 0
-	for b := range i.Brokers() {
+	for b := range i.ReplicaHosts() {
 		if !i.Decommissioning(b.ID) {
 			n++
 		}

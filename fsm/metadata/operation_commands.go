@@ -73,7 +73,7 @@ func (i *Image) CheckOperation(spec OperationSpec) error {
 	}
 	switch spec.Kind {
 	case OperationBalance:
-		for b := range i.Brokers() {
+		for b := range i.ReplicaHosts() {
 			if !b.MayLead() {
 				return reject(ErrInfeasible, "node %d is down: start it, or decommission it", b.ID)
 			}
@@ -97,10 +97,10 @@ func (i *Image) checkDecommission(node int32) error {
 	if i.Broker(node) == nil {
 		return reject(ErrBrokerNotRegistered, "node %d", node)
 	}
-	left := i.brokers.Len() - 1
-	if left == 0 {
+	if i.brokers.Len() == 1 {
 		return reject(ErrInfeasible, "node %d is the only node", node)
 	}
+	left := i.countOthers(node, (*Broker).HostsReplicas)
 	for p := range i.ReplicasOf(node) {
 		if n := len(p.TargetReplicas()); n > left {
 			return reject(ErrInfeasible, "too few nodes: topic %s has %d replicas and %d would be left: add a node, or lower the replication factor",
@@ -182,7 +182,7 @@ func (s *State) advanceOperation(c *AdvanceOperation) error {
 func (i *Image) Obsolete(m *PlannedMove) bool {
 	p := i.Partition(m.Partition)
 	return p == nil || p.Change() == ChangeReplicas || !slices.Equal(p.Replicas, m.From) ||
-		slices.ContainsFunc(m.To, func(id int32) bool { return i.Broker(id) == nil })
+		slices.ContainsFunc(m.To, func(id int32) bool { return !i.Broker(id).HostsReplicas() })
 }
 
 // startMove starts a reassignment. An operation never overrides someone else's, and never changes a replication factor.
@@ -267,8 +267,11 @@ func (s *State) setContinuousBalancing(c *SetContinuousBalancing) error {
 	return nil
 }
 
-// CheckNewReplica rejects a new replica on a node that is being decommissioned.
+// CheckNewReplica rejects a new replica on a node that is controller-only or being decommissioned.
 func (i *Image) CheckNewReplica(node int32) error {
+	if b := i.Broker(node); b != nil && !b.HostsReplicas() {
+		return reject(ErrInvalidAssignment, "node %d is controller-only and holds no replicas", node)
+	}
 	if i.Decommissioning(node) {
 		return reject(ErrInvalidAssignment, "node %d is being decommissioned", node)
 	}

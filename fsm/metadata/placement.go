@@ -16,7 +16,7 @@ func Place(i *Image, partitions, replication int, start uint64) ([][]int32, erro
 
 func place(i *Image, partitions, replication int, start uint64, limits map[int32]PlacementLimit) ([][]int32, error) {
 	var ready, spare []*Broker
-	for b := range i.Brokers() {
+	for b := range i.ReplicaHosts() {
 		switch {
 		case i.Decommissioning(b.ID):
 		case b.MayLead():
@@ -31,9 +31,11 @@ func place(i *Image, partitions, replication int, start uint64, limits map[int32
 		return nil, reject(ErrInvalidPartitions, "%d partitions requested, 1 to %d are allowed", partitions, MaxPartitions)
 	case replication < 1:
 		return nil, reject(ErrInvalidReplication, "replication factor %d requested, at least 1 is needed", replication)
-	case replication > registered && registered < i.brokers.Len():
+	case replication > registered && registered < i.countOthers(NoNode, (*Broker).HostsReplicas):
 		return nil, reject(ErrInvalidReplication, "replication factor %d requested, %d nodes are left after %s",
 			replication, registered, i.RunningOperation().Title())
+	case replication > registered && registered < i.brokers.Len():
+		return nil, reject(ErrInvalidReplication, "replication factor %d requested, %d nodes have the broker role", replication, registered)
 	case replication > registered:
 		return nil, reject(ErrInvalidReplication, "replication factor %d requested, %d nodes are registered", replication, registered)
 	case len(ready) == 0:

@@ -78,3 +78,8 @@ func (p *Partition) RecoveredSince(leaderEpoch int32) bool {
 func (p *Partition) AwaitsRecoveryElection() bool {
 	return p.LastLeader == NoNode && p.RecoveredSince(p.LossEpoch)
 }
+
+// ProducerIDFloorAt returns a producer id above all that were allocated before a time. Restored metadata has forgotten the latest
+// allocations, but running producers still use them. A fixed step would repeat ids if one backup were restored twice, so the floor follows
+// the clock, far faster than any cluster allocates.
+func ProducerIDFloorAt(unixMillis int64) int64 { return unixMillis * 1000 }

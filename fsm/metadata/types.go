@@ -11,7 +11,7 @@ const NoNode int32 = -1
 // finalised one. No command above the finalised metadata level is proposed.
 const (
 	MinLevel    int32 = 1
-	LatestLevel int32 = RepairLevel
+	LatestLevel int32 = RolesLevel
 )
 
 // CommitRule decides when a record is committed and which replica may be elected (docs: the table of commit.rule).
@@ -101,6 +101,7 @@ type Broker struct {
 	Version     string              `json:"version"`
 	// TierStore is the identity of the tier's store that the node last read; empty if it has none. From TieringLevel on.
 	TierStore string `json:"tierStore,omitempty"`
+	Roles     Roles  `json:"roles,omitempty"`
 }
 
 // Alive reports whether the broker is registered and unfenced.

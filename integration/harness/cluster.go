@@ -42,6 +42,8 @@ type Options struct {
 	Host func(node int) string
 	// Rack returns a node's node.rack. Nil: none.
 	Rack func(node int) string
+	// Roles holds the node.roles of the nodes that do not have the default.
+	Roles map[int]string
 	// Command returns a prefix for a node's command line, such as "ip netns exec NAME". The command must exec the node.
 	Command func(node int) []string
 	Stderr  io.Writer // receives a copy of every node's log; may be nil
@@ -63,6 +65,7 @@ type Cluster struct {
 var configTemplate = template.Must(template.New("config").Parse(`node:
   id: {{.ID}}
 {{with .Rack}}  rack: "{{.}}"
+{{end}}{{with .Roles}}  roles: {{.}}
 {{end}}  data_dir: {{printf "%q" .DataDir}}
   boot_id_file: {{printf "%q" .BootIDFile}}
 cluster:
@@ -198,7 +201,7 @@ func (c *Cluster) configure(n *Node, opt Options, proxies map[string]string) err
 		"Internal": n.Internal, "InternalAdvertise": advertised(n.Internal), "External": n.External,
 		"Raft": n.Raft, "RaftAdvertise": advertised(n.Raft), "Gossip": n.Gossip, "GossipAdvertise": advertised(n.Gossip),
 		"HTTP": n.HTTP, "Settings": settings, "RaftSettings": opt.RaftSettings, "ClusterSettings": opt.ClusterSettings,
-		"Listeners": listeners, "Production": opt.Production, "Pprof": opt.Pprof, "Rack": rack,
+		"Listeners": listeners, "Production": opt.Production, "Pprof": opt.Pprof, "Rack": rack, "Roles": opt.Roles[n.ID],
 	})
 	if err != nil {
 		return err

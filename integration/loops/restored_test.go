@@ -18,6 +18,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/integration/harness"
 	"cordwood/integration/internal/e2e"
@@ -158,6 +159,7 @@ func TestClusterRestoredFromDifferentMoments(t *testing.T) {
 			r.writers.AwaitAcked(ctx, t, 100+rng.IntN(300))
 			copies[r.c.Nodes[i]] = copyData(t, r.c.Nodes[i])
 		}
+		forgotten := newProducerIDs(t, r.c)
 		r.writers.AwaitAcked(ctx, t, 100)
 		require.NoError(t, r.c.Kill())
 		r.writers.Abandon()
@@ -178,6 +180,7 @@ func TestClusterRestoredFromDifferentMoments(t *testing.T) {
 			r.c.AwaitCertified(rule)
 		}
 		ready := time.Since(began)
+		require.Greater(t, slices.Min(newProducerIDs(t, r.c)), slices.Max(forgotten))
 		from := map[string]map[int]int64{}
 		for _, l := range e2e.Events(r.c.LogsSince(r.mark), "DataLossPossible") {
 			if from[l.Topic] == nil {
@@ -427,4 +430,22 @@ func inISR(t *testing.T, by, n *harness.Node, topics ...string) {
 		e2e.AwaitPartitions(t, by, name, 30*time.Second, fmt.Sprintf("node %d in sync", n.ID),
 			func(v client.Partition) bool { return slices.Contains(v.ISR, int32(n.ID)) })
 	}
+}
+
+// newProducerIDs requests a producer id from each node.
+func newProducerIDs(t *testing.T, c *e2e.Cluster) (ids []int64) {
+	for _, n := range c.Nodes {
+		e2e.Await(t, e2e.LongWait, "a producer id", func() error {
+			r, err := e2e.TryRequest(e2e.Context(t, 10*time.Second), n, 4, kmsg.NewPtrInitProducerIDRequest())
+			if err != nil {
+				return err
+			}
+			resp := r.(*kmsg.InitProducerIDResponse)
+			if resp.ErrorCode == 0 {
+				ids = append(ids, resp.ProducerID)
+			}
+			return e2e.Check(resp.ErrorCode == 0, resp)
+		})
+	}
+	return ids
 }

@@ -52,9 +52,13 @@ func handleDescribeCluster(h *Handlers, _ context.Context, r *transport.Request)
 	}
 	infos := h.nodeInfos(r, img)
 	redact := !h.authorizeNoAudit(r, toDescribe, onCluster, access.ClusterName)
+	_, wantsAllNodes := dialect.Field(&req.UnknownTags, dialect.TagAllNodes)
 	for b := range img.Brokers() {
-		at, ok := b.Listeners[r.Conn.Listener]
-		if !ok || b.Fenced && !req.IncludeFencedBrokers {
+		at, listed := b.Listeners[r.Conn.Listener]
+		if !b.HostsReplicas() {
+			listed = wantsAllNodes
+		}
+		if !listed || b.Fenced && !req.IncludeFencedBrokers {
 			continue
 		}
 		x := kmsg.NewDescribeClusterResponseBroker()
@@ -105,7 +109,7 @@ func (h *Handlers) nodeInfos(r *transport.Request, img *metadata.Image) map[int3
 			State: dialect.NodeAlive, Rack: b.Rack, Version: b.Version, MinLevel: b.MinLevel, MaxLevel: b.MaxLevel, Level: img.Level(),
 			LeaderRate: rateOrNil(img.Rate(b.ID, metadata.SettingLeaderRate)), FollowerRate: rateOrNil(img.Rate(b.ID, metadata.SettingFollowerRate)),
 			Incarnation: b.Incarnation, Listeners: make(map[string]string, len(b.Listeners)), Raft: b.RaftAddress, HiddenReplicas: new(int32),
-			Decommissioning: img.Decommissioning(b.ID),
+			Decommissioning: img.Decommissioning(b.ID), Roles: b.Roles,
 		}
 		for name, at := range b.Listeners {
 			n.Listeners[name] = net.JoinHostPort(at.Host, strconv.Itoa(int(at.Port)))

@@ -5,11 +5,11 @@ import (
 	"cordwood/transport/dialect"
 )
 
-// endpoint returns where clients of a listener reach a node. ok is false if the node is not registered or lacks the listener.
-// The caller checks whether it is fenced.
+// endpoint returns where clients of a listener reach a node. ok is false if the node is not registered, is controller-only or
+// lacks the listener. The caller checks whether it is fenced.
 func endpoint(img *metadata.Image, node int32, listener string) (at metadata.Endpoint, rack *string, ok bool) {
 	b := img.Broker(node)
-	if b == nil {
+	if !b.HostsReplicas() {
 		return at, nil, false
 	}
 	at, ok = b.Listeners[listener]
@@ -24,7 +24,7 @@ func (h *Handlers) controllerFor(img *metadata.Image, listener string) int32 {
 			return id
 		}
 	}
-	for b := range img.Brokers() {
+	for b := range img.ReplicaHosts() {
 		if _, ok := b.Listeners[listener]; ok && b.Alive() {
 			return b.ID
 		}

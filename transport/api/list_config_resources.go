@@ -55,7 +55,7 @@ func configured(img *metadata.Image, kind kmsg.ConfigResourceType) (names []stri
 			names = append(names, t.Name)
 		}
 	case kmsg.ConfigResourceTypeBroker, kmsg.ConfigResourceTypeBrokerLogger:
-		for b := range img.Brokers() {
+		for b := range img.ReplicaHosts() {
 			names = append(names, strconv.Itoa(int(b.ID)))
 		}
 	case kmsg.ConfigResourceTypeGroupConfig:

@@ -183,7 +183,7 @@ func (h *Handlers) describe(r *transport.Request, req *kmsg.MetadataRequest, fai
 	if req.IncludeClusterAuthorizedOperations {
 		resp.AuthorizedOperations = h.authorizedClusterOperations(r)
 	}
-	for b := range img.Brokers() {
+	for b := range img.ReplicaHosts() {
 		at, ok := b.Listeners[listener]
 		if !ok || b.Fenced && !h.listsFenced(r.Conn, req, img, b.ID) {
 			continue

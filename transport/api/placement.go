@@ -15,7 +15,7 @@ type fitnessReporter interface {
 func (h *Handlers) place(img *metadata.Image, partitions, replication int) ([][]int32, error) {
 	reporter, reports := h.Controller.(fitnessReporter)
 	limits := map[int32]metadata.PlacementLimit{}
-	for b := range img.Brokers() {
+	for b := range img.ReplicaHosts() {
 		var limit metadata.PlacementLimit
 		if reports {
 			limit.Fitness = reporter.Fitness(b.ID)

@@ -52,7 +52,7 @@ func (c *Client) AlterBrokerConfigs(
 func (c *Client) configNode(cluster *Cluster, node int32) kmsg.Requestor {
 	live := up(cluster.Nodes)
 	for _, id := range []int32{node, cluster.Controller} {
-		if slices.ContainsFunc(live, func(n Node) bool { return n.ID == id }) {
+		if slices.ContainsFunc(live, func(n Node) bool { return n.ID == id && !n.lacksListener() }) {
 			return c.Broker(int(id))
 		}
 	}

@@ -51,6 +51,7 @@ type Client struct {
 	localBroker *localBroker // receives metadata requests; nil: any node
 	localDialer []kgo.Opt    // of NewLocal; every connection needs it to act as the same principal
 	isolation   int8         // of Offsets
+	controllers *controllerConns
 }
 
 // NewLocal returns a client for use within a node, over connections that dial opens. That node is the only seed and serves all metadata
@@ -61,7 +62,10 @@ func NewLocal(o Options, dial func(ctx context.Context, network, address string)
 	if err != nil {
 		return nil, err
 	}
-	return &Client{Client: k, opt: o, localDialer: []kgo.Opt{kgo.Dialer(dial)}, localBroker: &localBroker{Broker: k.SeedBrokers()[0]}}, nil
+	return &Client{
+		Client: k, opt: o, controllers: newControllerConns(),
+		localDialer: []kgo.Opt{kgo.Dialer(dial)}, localBroker: &localBroker{Broker: k.SeedBrokers()[0]},
+	}, nil
 }
 
 // localBroker sends requests to one node, and retries after a lost connection.
@@ -120,7 +124,7 @@ func Connect(ctx context.Context, o Options) (*Client, error) {
 	err = o.probeSeeds(attemptCtx, k)
 	for err == nil {
 		if err = k.Ping(attemptCtx); err == nil { // so it learns the addresses of all nodes
-			return &Client{Client: k, opt: o}, nil
+			return &Client{Client: k, opt: o, controllers: newControllerConns()}, nil
 		}
 		if Pause(attemptCtx, retryInterval) {
 			err = nil

@@ -11,6 +11,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/fsm/metadata"
 	"cordwood/transport/dialect"
 )
 
@@ -37,6 +38,8 @@ type Node struct {
 	FollowerRate *int64 `json:"followerThrottledRate,omitempty"`
 	// Decommissioning means that its replicas are being moved to other nodes, and it gets no new ones.
 	Decommissioning bool `json:"decommissioning,omitempty"`
+	// Roles is absent if the node is both broker and controller.
+	Roles metadata.Roles `json:"roles,omitempty"`
 
 	Fenced      bool              `json:"-"` // without a broker session: fenced or dead
 	Version     string            `json:"-"` // this and the next three are empty on Apache Kafka
@@ -86,13 +89,14 @@ func (c *Client) basicCluster(ctx context.Context) (*Cluster, error) {
 	if !isCordwood {
 		return cl, c.fillFromKafka(ctx, cl)
 	}
-	return cl, nil
+	return cl, c.learnControllers(cl.Nodes)
 }
 
 // describeCluster sends DescribeCluster. isCordwood reports whether every node carried Cordwood's tagged field.
 func describeCluster(ctx context.Context, to kmsg.Requestor) (cl *Cluster, isCordwood bool, err error) {
 	req := kmsg.NewPtrDescribeClusterRequest()
 	req.EndpointType, req.IncludeFencedBrokers = 1, true
+	req.UnknownTags.Set(dialect.TagAllNodes, nil)
 	resp, err := req.RequestWith(ctx, to)
 	if err != nil {
 		return nil, false, err
@@ -140,7 +144,7 @@ func nodeOf(b *kmsg.DescribeClusterResponseBroker) (n Node, isCordwood bool, err
 	n.Replicas, n.Leaders, n.hidden = int(info.Replicas), int(info.Leaders), info.HiddenReplicas
 	n.Level, n.MaxLevel, n.redacted = info.Level, info.MaxLevel, info.Partly
 	n.LeaderRate, n.FollowerRate = info.LeaderRate, info.FollowerRate
-	n.Decommissioning = info.Decommissioning
+	n.Decommissioning, n.Roles = info.Decommissioning, info.Roles
 	n.Version, n.Incarnation, n.Listeners, n.Raft = info.Version, info.Incarnation, info.Listeners, info.Raft
 	return n, true, nil
 }
@@ -189,12 +193,15 @@ func (c *Client) Silent(ctx context.Context, nodes []Node) []Node {
 			responded[id] = true
 		}
 	})
-	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return responded[n.ID] })
+	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return responded[n.ID] || n.lacksListener() })
 }
 
 // forEachNode calls fn for each node, several at a time, and returns once all calls have returned.
 func (c *Client) forEachNode(ctx context.Context, nodes []Node, fn func(id int32)) error {
 	if err := c.refreshBrokers(ctx); err != nil {
+		return err
+	}
+	if err := c.learnControllers(nodes); err != nil {
 		return err
 	}
 	parallel(nodes, func(n Node) { fn(n.ID) })

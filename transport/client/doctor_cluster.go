@@ -150,7 +150,7 @@ var (
 
 // checkTopology checks what the nodes are registered with.
 func (d *doctor) checkTopology(ctx context.Context) {
-	var all, voters, rackless []int32
+	var all, hosts, voters, rackless []int32
 	listeners := map[string][]int32{}
 	for _, n := range d.View.Nodes {
 		all = append(all, n.ID)
@@ -160,6 +160,10 @@ func (d *doctor) checkTopology(ctx context.Context) {
 		if n.Rack == "" && n.Up() {
 			rackless = append(rackless, n.ID)
 		}
+		if n.ControllerOnly() {
+			continue // it needs no listener for clients
+		}
+		hosts = append(hosts, n.ID)
 		for name := range n.Listeners {
 			listeners[name] = append(listeners[name], n.ID)
 		}
@@ -184,7 +188,7 @@ func (d *doctor) checkTopology(ctx context.Context) {
 		d.found(fewVoters, "%d of %d nodes vote: the failure of one voter leaves no controller", len(voters), len(all))
 	}
 	for _, name := range slices.Sorted(maps.Keys(listeners)) {
-		if lacking := without(all, listeners[name]); len(lacking) > 0 {
+		if lacking := without(hosts, listeners[name]); len(lacking) > 0 {
 			d.found(listenerMissing, "listener %s is missing on %s", name, nodeList(lacking))
 		}
 	}

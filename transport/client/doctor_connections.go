@@ -79,6 +79,9 @@ func (d *doctor) checkConnections(ctx context.Context, guessedSeeds bool) {
 	for _, e := range seeds {
 		d.report(e, nil)
 		if d.inCluster(e) {
+			for _, n := range e.controllers {
+				advertised = append(advertised, DoctorConnection{Address: n.Kafka, Node: &n.ID})
+			}
 			for i := range e.meta.Brokers {
 				advertised = append(advertised, DoctorConnection{Address: advertisedAddress(&e.meta.Brokers[i]), Node: &e.meta.Brokers[i].NodeID})
 			}

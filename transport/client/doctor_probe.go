@@ -41,6 +41,8 @@ var DoctorHops = []string{hopDNS, hopTCP, hopTLS, hopKafka, hopAuth, hopIdentity
 
 // endpoint is an address and what a client finds behind it.
 type endpoint struct {
+	controllers []Node // controller-only, with an address on this listener
+
 	address string
 	hops    []DoctorHop         // those before failedAt, without hopIdentity
 	chain   []*x509.Certificate // verified, the leaf first; nil without TLS
@@ -170,9 +172,19 @@ func advertisedAddress(b *kmsg.MetadataResponseBroker) string {
 	return net.JoinHostPort(b.Host, strconv.Itoa(int(b.Port)))
 }
 
+// findControllers adds the nodes that Metadata hides.
+func (e *endpoint) findControllers(ctx context.Context) {
+	cluster, _, err := describeCluster(ctx, e.broker())
+	if err != nil {
+		return // older versions of Kafka lack the request; a node that is missed here is reported as not checked
+	}
+	e.controllers = slices.DeleteFunc(up(cluster.Nodes), func(n Node) bool { return !n.ControllerOnly() || n.lacksListener() })
+}
+
 // identify finds out which of the brokers in its own Metadata response the server is. No response states that, but two requests fail on
 // any other broker than the one they name.
 func (e *endpoint) identify(ctx context.Context) (int32, error) {
+	e.findControllers(ctx)
 	var likely, others []int32
 	for i := range e.meta.Brokers {
 		if b := &e.meta.Brokers[i]; advertisedAddress(b) == e.address {
@@ -180,6 +192,9 @@ func (e *endpoint) identify(ctx context.Context) (int32, error) {
 		} else {
 			others = append(others, b.NodeID)
 		}
+	}
+	for _, n := range e.controllers {
+		others = append(others, n.ID)
 	}
 	for _, id := range append(likely, others...) {
 		if is, err := e.isNode(ctx, id); err != nil {

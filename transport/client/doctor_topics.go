@@ -98,7 +98,7 @@ func (d *doctor) checkTopic(t *Topic, configs map[string]string) {
 		}
 	}
 	switch minISR := configInt(configs, metadata.SettingMinISR); {
-	case replicas == 1 && len(d.View.Nodes) > 1:
+	case replicas == 1 && len(brokers(d.View.Nodes)) > 1:
 		d.found(singleReplica, "%s has one replica: it is offline whenever that node restarts, and lost with its disk", t.Name)
 	case replicas > 1 && minISR >= int64(replicas):
 		d.found(minISRTooHigh, "%s has %d replicas and min.insync.replicas=%d: acks=all fails whenever a node restarts", t.Name, replicas, minISR)
@@ -135,5 +135,5 @@ func (d *doctor) inOneOfSeveralRacks(replicas []int32) bool {
 	rack := d.View.Node(replicas[0]).Rack
 	elsewhere := func(id int32) bool { n := d.View.Node(id); return n == nil || n.Rack != rack }
 	return rack != "" && !slices.ContainsFunc(replicas, elsewhere) &&
-		slices.ContainsFunc(d.View.Nodes, func(n Node) bool { return n.Rack != "" && n.Rack != rack })
+		slices.ContainsFunc(brokers(d.View.Nodes), func(n Node) bool { return n.Rack != "" && n.Rack != rack })
 }

@@ -102,14 +102,17 @@ func (c *Client) Health(ctx context.Context) (*Health, error) {
 	if err != nil {
 		return nil, err
 	}
-	var quiet []string
+	var quiet, unchecked []string
 	var quietNodes []int32
 	for _, n := range up(v.Nodes) {
-		if !hasFacts(facts, n.ID) {
+		if n.lacksListener() {
+			unchecked = append(unchecked, fmt.Sprintf("controller-only node %d lacks this listener, so its disk and clock are unknown", n.ID))
+		} else if !hasFacts(facts, n.ID) {
 			quiet = append(quiet, fmt.Sprintf("node %d did not report the state of its disk and replicas", n.ID))
 			quietNodes = append(quietNodes, n.ID)
 		}
 	}
+	h.warn(ControllerUnchecked, unchecked...)
 	h.add(NodeQuiet, quiet...)
 	h.blame(NodeQuiet, quietNodes...)
 	h.Healthy = len(h.Reasons) == 0

@@ -51,7 +51,7 @@ func (c *Client) LatencyWithin(ctx context.Context, topic string, window time.Du
 	if err != nil {
 		return nil, err
 	}
-	reports, err := c.latencyReports(ctx, &topics[0], up(cluster.Nodes), window)
+	reports, err := c.latencyReports(ctx, &topics[0], up(brokers(cluster.Nodes)), window)
 	if err != nil {
 		return nil, err
 	}
@@ -66,7 +66,7 @@ func (c *Client) LatencyWithin(ctx context.Context, topic string, window time.Du
 	l.Rules = []RuleLatency{
 		latencyOf("leader", &sum.Leader, sum.Bounds), latencyOf("quorum", &sum.Quorum, sum.Bounds), latencyOf("isr", &sum.ISR, sum.Bounds),
 	}
-	l.Steady = steadyLatencyOf(&topics[0], cluster.Nodes, reports, window)
+	l.Steady = steadyLatencyOf(&topics[0], brokers(cluster.Nodes), reports, window)
 	return l, nil
 }
 

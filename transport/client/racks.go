@@ -14,10 +14,10 @@ const (
 	RackCritical = "rack-critical" // a warning: the loss of one rack would stop the controller or writes
 )
 
-func (c *Cluster) racks() promise.Racks {
+func racksOf(nodes []Node) promise.Racks {
 	racks := promise.Racks{}
-	for i := range c.Nodes {
-		racks[c.Nodes[i].ID] = c.Nodes[i].Rack
+	for i := range nodes {
+		racks[nodes[i].ID] = nodes[i].Rack
 	}
 	return racks
 }
@@ -47,7 +47,7 @@ func (r RackRisk) String() string {
 // RackRisks returns what survives the loss of a node but not that of a rack, the controller first. It judges the placement, as if all
 // nodes were up and in sync. A cluster in one rack has none.
 func (v *View) RackRisks() (risks []RackRisk) {
-	racks := v.racks()
+	racks := racksOf(v.Nodes)
 	if !racks.Several() {
 		return nil
 	}
@@ -61,13 +61,17 @@ func (v *View) RackRisks() (risks []RackRisk) {
 	for _, rack := range racks.Critical(voters, majority) {
 		fix := "add a node in another rack"
 		if racks.CanSpread(len(voters), majority) {
+			fix = "give a node in another rack the controller role"
+		}
+		if racksOf(possibleVoters(v.Nodes)).CanSpread(len(voters), majority) {
 			fix = "keep all nodes up and upgraded, and the controller moves a vote to another rack"
 		}
 		detail := fmt.Sprintf("voters %s have no majority, so no leader is elected and no ISR shrinks", IDList(voters))
 		risks = append(risks, RackRisk{rack, metadata.MetadataTopic, detail, fix})
 	}
+	brokerRacks := racksOf(brokers(v.Nodes))
 	for i := range v.Topics {
-		risks = append(risks, v.Topics[i].rackRisks(racks)...)
+		risks = append(risks, v.Topics[i].rackRisks(brokerRacks)...)
 	}
 	return risks
 }

@@ -41,7 +41,7 @@ func (c *Client) resize(ctx context.Context, names []string, replication int, ra
 	if err != nil {
 		return nil, err
 	}
-	nodes, sizes, err := c.nodeLoads(ctx, cluster.Nodes)
+	nodes, sizes, err := c.nodeLoads(ctx, brokers(cluster.Nodes))
 	if err != nil {
 		return nil, err
 	}

@@ -75,7 +75,7 @@ func (c *Client) replicasToScrub(ctx context.Context, topic string) (*Cluster, m
 	}
 	replicas := map[int32]int{}
 	if topic == "" {
-		for _, n := range cluster.Nodes {
+		for _, n := range brokers(cluster.Nodes) {
 			replicas[n.ID] = n.Replicas
 		}
 		return cluster, replicas, c.refreshBrokers(ctx)

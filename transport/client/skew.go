@@ -32,6 +32,8 @@ type nodeLoad struct {
 
 // addSkew warns about uneven load. Failures and reassignments cause temporary skew, so it reports none during those.
 func (h *Health) addSkew(v *View, facts []NodeFacts) {
+	v = &View{Cluster{Controller: v.Controller, Nodes: brokers(v.Nodes)}, v.Topics}
+	facts = slices.DeleteFunc(slices.Clone(facts), func(f NodeFacts) bool { return v.Node(f.Node) == nil })
 	if !v.settled() {
 		return
 	}

@@ -96,7 +96,7 @@ func (c *Client) TopicUsers(ctx context.Context, topic string, watched time.Dura
 			u.leaderless = p.String()
 		}
 	}
-	if u.nodes, err = c.usageOf(ctx, topic, cluster.Nodes); err != nil {
+	if u.nodes, err = c.usageOf(ctx, topic, brokers(cluster.Nodes)); err != nil {
 		return nil, err
 	}
 	u.groups, u.groupsErr = c.allGroups(ctx)

@@ -122,7 +122,8 @@ type NodeDetail struct {
 	Rack      string            `json:"rack"`
 	Version   string            `json:"version"`
 	Voter     bool              `json:"voter"`
-	CPU       float64           `json:"cpu"` // cores; -1 is unknown, also below
+	Roles     string            `json:"roles,omitempty"` // absent: broker and controller
+	CPU       float64           `json:"cpu"`             // cores; -1 is unknown, also below
 	Memory    float64           `json:"memory"`
 	Conns     float64           `json:"connections"`
 	Files     int               `json:"files"`
@@ -160,6 +161,7 @@ func serveNode(q *apiRequest) (any, error) {
 	now := q.opt.Meter.Now()
 	report := client.ReportOf(p.view, p.nodeStatus, n.ID)
 	out := &NodeDetail{Node: p.node(n, &now), Stop: p.stopVerdict(n), Address: n.Listeners["external"], Rack: n.Rack, Version: n.Version,
+		Roles: string(n.Roles),
 		Voter: n.Voter, CPU: -1, Memory: -1, Conns: -1, Files: -1, FilesMax: -1, Listeners: n.Listeners,
 		Leads:    append([]string{}, report.Led[:min(len(report.Led), ledPartitionsMax)]...),
 		Problems: append([]client.Problem{}, report.Problems...)}

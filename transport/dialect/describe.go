@@ -39,7 +39,8 @@ type NodeInfo struct {
 	// HiddenReplicas counts the node's replicas of topics that the client may not describe. nil: an earlier release, which does not count.
 	HiddenReplicas *int32 `json:"hiddenReplicas,omitempty"`
 
-	Decommissioning bool `json:"decommissioning,omitempty"`
+	Decommissioning bool           `json:"decommissioning,omitempty"`
+	Roles           metadata.Roles `json:"roles,omitempty"`
 
 	// Partly: the client may not describe the cluster, so most of the other fields are empty.
 	Partly bool `json:"partly,omitempty"`
@@ -47,7 +48,7 @@ type NodeInfo struct {
 
 // Public returns the fields that need no ACL, because standard Kafka responses reveal them anyway.
 func (n *NodeInfo) Public() *NodeInfo {
-	return &NodeInfo{State: n.State, Rack: n.Rack, MinLevel: n.MinLevel, MaxLevel: n.MaxLevel, Level: n.Level, Partly: true}
+	return &NodeInfo{State: n.State, Rack: n.Rack, MinLevel: n.MinLevel, MaxLevel: n.MaxLevel, Level: n.Level, Roles: n.Roles, Partly: true}
 }
 
 // SetController reports the actual controller when Kafka's field names another node.

@@ -23,6 +23,9 @@ type registrationExtra struct {
 	MinLevel    int32                         `json:"minLevel"`
 	MaxLevel    int32                         `json:"maxLevel"`
 	Version     string                        `json:"version"`
+
+	Roles           metadata.Roles `json:"roles,omitempty"`
+	ProducerIDFloor int64          `json:"producerIdFloor,omitempty"`
 }
 
 // NewRegistration is the request by which a process registers. clusterID is empty if the process does not know it yet.
@@ -45,6 +48,7 @@ func NewRegistration(clusterID string, r *metadata.RegisterBroker) (*kmsg.Broker
 	req.UnknownTags.Set(TagRegistration, encodeField(registrationExtra{
 		Earlier: r.Earlier, Clean: r.Clean, Mismatch: r.Mismatch, BootOK: r.BootOK,
 		RaftAddress: b.RaftAddress, DirectoryID: b.DirectoryID, MinLevel: b.MinLevel, MaxLevel: b.MaxLevel, Version: b.Version,
+		Roles: b.Roles, ProducerIDFloor: r.ProducerIDFloor,
 	}))
 	return req, nil
 }
@@ -60,9 +64,9 @@ func ReadRegistration(req *kmsg.BrokerRegistrationRequest) (*metadata.RegisterBr
 		Broker: metadata.Broker{
 			ID: req.BrokerID, Incarnation: uuid.UUID(req.IncarnationID).String(), DirectoryID: extra.DirectoryID,
 			Listeners: make(map[string]metadata.Endpoint, len(req.Listeners)), RaftAddress: extra.RaftAddress,
-			MinLevel: extra.MinLevel, MaxLevel: extra.MaxLevel, Version: extra.Version,
+			MinLevel: extra.MinLevel, MaxLevel: extra.MaxLevel, Version: extra.Version, Roles: extra.Roles,
 		},
-		Earlier: extra.Earlier, Clean: extra.Clean, Mismatch: extra.Mismatch, BootOK: extra.BootOK,
+		Earlier: extra.Earlier, Clean: extra.Clean, Mismatch: extra.Mismatch, BootOK: extra.BootOK, ProducerIDFloor: extra.ProducerIDFloor,
 	}
 	if req.Rack != nil {
 		r.Broker.Rack = *req.Rack

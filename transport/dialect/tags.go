@@ -18,6 +18,8 @@ const (
 	TagHeartbeatResponse uint32 = 10012
 	TagEnvelopeResponse  uint32 = 10013
 	TagEnvelope          uint32 = 10014
+	TagRolesRefused      uint32 = 10015
+	TagAllNodes          uint32 = 10016
 
 	TagNodeInfo       uint32 = 10020
 	TagPartitionInfo  uint32 = 10021
@@ -112,7 +114,7 @@ var fields = []privateField{
 			"the stream or sent the position, and the offset that the entry continues from"},
 
 	{TagRegistration, "BrokerRegistration", "request", "",
-		"JSON: earlier incarnations, clean flag, raft address, directory id, metadata levels"},
+		"JSON: earlier incarnations, clean flag, raft address, directory id, metadata levels, roles, lowest producer id after a restore"},
 	{TagHeartbeat, "BrokerHeartbeat", "request", "",
 		"JSON: reports of replicas, damaged replicas, certifications, finished changes with their evidence, " +
 			"leadership transfers whose target is ready, a full disk, drain status, changes of remote logs, the identity of the tier's store, " +
@@ -123,9 +125,12 @@ var fields = []privateField{
 	{TagEnvelope, "Envelope", "request", "",
 		"JSON: request id, listener and client id of the client, whether ACLs apply to it; whether an earlier attempt may have taken " +
 			"effect, the raft index before the first one, the client's remaining timeout"},
+	{TagRolesRefused, "BrokerRegistration", "response", "", "why the node may not change its roles, text"},
+	{TagAllNodes, "DescribeCluster", "request", "",
+		"a flag: also list controller-only nodes, with an empty host if they lack the listener"},
 
 	{TagNodeInfo, "DescribeCluster", "response", "broker", "JSON: state, voter flag, replicas, leaders, rack, version, metadata levels, " +
-		"incarnation, advertised addresses, how many of its replicas ACLs hide"},
+		"incarnation, advertised addresses, how many of its replicas ACLs hide, roles"},
 	{TagPartitionInfo, "DescribeTopicPartitions", "response", "partition",
 		"JSON: partition epoch, min.insync.replicas, rule, durability, recovery policy, current and target replicas, " +
 			"voting replicas, start of the current change, loss epoch, safety"},

@@ -39,6 +39,7 @@ func nodeRows(w io.Writer, nodes []client.Node) {
 		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%d\t%d\n", n.ID, n.State, cli.Dash(n.Kafka), cli.Dash(n.Rack), cli.YesNo(n.Voter), n.Replicas,
 			n.Leaders)
 	}
+	roleRows(w, nodes)
 	cli.ThrottleRows(w, nodes)
 }
 

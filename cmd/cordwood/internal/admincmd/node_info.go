@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/fsm/metadata"
 	"cordwood/transport/client"
 )
 
@@ -97,6 +98,9 @@ func (v *nodeInfoView) Table(w io.Writer, wide bool) {
 		row("LISTENER", "%s %s", name, v.Listeners[name])
 	}
 	row("RAFT", "%s, %s", cli.Dash(v.Raft), map[bool]string{true: "voter", false: "non-voter"}[v.Voter])
+	if v.Roles != metadata.BothRoles {
+		row("ROLES", "%s", v.Roles)
+	}
 	row("RACK", "%s", cli.Dash(v.Rack))
 	row("LEADS", "%s", partitionSummary(v.Led, wide))
 	row("FOLLOWS", "%s", partitionSummary(v.Followed, wide))

@@ -4,11 +4,13 @@ import (
 	"context"
 	"fmt"
 	"io"
+	"slices"
 	"strconv"
 
 	"github.com/spf13/cobra"
 
 	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/fsm/metadata"
 	"cordwood/transport/client"
 )
 
@@ -38,7 +40,19 @@ func (v *nodesView) Table(w io.Writer, _ bool) {
 			n.Replicas, n.Leaders, free)
 		nodes = append(nodes, n.Node)
 	}
+	roleRows(w, nodes)
 	cli.ThrottleRows(w, nodes)
+}
+
+// roleRows lists the nodes' roles, unless all have both.
+func roleRows(w io.Writer, nodes []client.Node) {
+	if !slices.ContainsFunc(nodes, func(n client.Node) bool { return n.Roles != metadata.BothRoles }) {
+		return
+	}
+	fmt.Fprintln(w, "\nNODE\tROLES")
+	for _, n := range nodes {
+		fmt.Fprintf(w, "%d\t%s\n", n.ID, n.Roles)
+	}
 }
 
 // stateOf returns a node's state for display.

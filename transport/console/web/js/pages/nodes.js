@@ -223,6 +223,7 @@ export function node() {
 				facts(addresses, [...Object.entries(n.listeners || {}), ...(n.console ? [['console', n.console]] : [])]);
 				facts(versions, [
 					['Cordwood', n.version || '–'],
+					['Roles', n.roles ?? 'broker,controller'],
 					['Raft voter', n.voter ? 'yes' : 'no'],
 				]);
 			}
