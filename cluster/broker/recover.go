@@ -23,8 +23,10 @@ type Recovery struct {
 	Lost, Behind []string
 	// Whole is always 0: a survivor cannot know that a replica is complete.
 	Whole int
-	// LastEntry is when a controller wrote the newest metadata that this node has; zero if unknown.
-	LastEntry time.Time
+	// KnownAtRisk counts the partitions that may lose records even if this node's metadata is current.
+	KnownAtRisk int
+	// LastContact is when this node last heard from a controller; zero if unknown.
+	LastContact time.Time
 
 	dataDir string
 	lock    io.Closer
@@ -46,7 +48,8 @@ func PlanRecovery(dataDir string) (r *Recovery, err error) {
 	if r.plan, err = controller.PlanRecovery(dataDir, owner.NodeID, owner.DirectoryID); err != nil {
 		return nil, errors.Join(err, r.lock.Close())
 	}
-	r.LastEntry = r.plan.LastEntry()
+	r.LastContact = r.plan.LastContact()
+	r.KnownAtRisk = knownAtRisk(r.plan.ImageBefore(), r.NodeID)
 	r.classifyPartitions(r.plan.Image())
 	return r, nil
 }
@@ -62,6 +65,19 @@ func (r *Recovery) classifyPartitions(image *metadata.Image) {
 			}
 		}
 	}
+}
+
+func knownAtRisk(image *metadata.Image, node int32) (partitions int) {
+	for t := range image.Topics() {
+		for _, p := range t.Partitions {
+			inSync := slices.Contains(p.Replicas, node) && slices.Contains(p.ISR, node)
+			quorumFollower := p.Rule.ElectBy() == metadata.RuleQuorum && p.LastLeader != node
+			if !inSync || quorumFollower {
+				partitions++
+			}
+		}
+	}
+	return partitions
 }
 
 // Commit makes this node the only voter of its cluster. Old data directories of the other voters are refused from now on.

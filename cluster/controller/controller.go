@@ -142,6 +142,7 @@ func (c *Controller) Start(ctx context.Context) error {
 	c.run(c.watchdog)
 	c.run(c.watchCluster)
 	c.run(c.watchRetirement)
+	c.run(c.recordContacts)
 	if !hasState {
 		c.run(c.bootstrapOrJoin)
 	}

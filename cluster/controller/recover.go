@@ -62,10 +62,11 @@ func readBans(dataDir string) (map[string]banKind, error) {
 
 // Recovery rewrites the raft store of the last surviving voter so that it is the only voter. It works on a copy until Commit.
 type Recovery struct {
-	dataDir   string
-	image     *metadata.Image
-	others    []raft.Server
-	lastEntry time.Time
+	dataDir     string
+	image       *metadata.Image
+	others      []raft.Server
+	before      *metadata.Image
+	lastContact time.Time
 }
 
 // PlanRecovery prepares the recovery of a stopped node, whose data directory the caller has locked.
@@ -118,23 +119,31 @@ func (r *Recovery) rewrite(n *node) error {
 	if len(alone.Servers) == 0 {
 		return fmt.Errorf("server %s is not in raft's configuration: recover the cluster on another node", n.id)
 	}
-	if r.lastEntry, err = n.lastEntryTime(); err != nil {
+	if r.lastContact, err = n.lastEntryTime(); err != nil {
 		return err
+	}
+	if stored, err := readLastContact(filepath.Join(r.dataDir, recoveryDir)); err == nil && stored.After(r.lastContact) {
+		r.lastContact = stored
 	}
 	var failed error
 	f := fsm.New(fsm.Options{Publish: func(*metadata.Image, metadata.Delta) {}, Fatal: func(err error) { failed = err }})
 	_, transport := raft.NewInmemTransport("")
-	if err := raft.RecoverCluster(n.config, recoveringFSM{f}, n.store, n.store, skippingStore{n.snapshots}, transport, alone); err != nil {
+	recovering := &recoveringFSM{FSM: f}
+	if err := raft.RecoverCluster(n.config, recovering, n.store, n.store, skippingStore{n.snapshots}, transport, alone); err != nil {
 		return fmt.Errorf("raft: %w", err)
 	}
-	r.image = f.Image()
+	r.before, r.image = recovering.before, f.Image()
 	return failed
 }
 
 // recoveringFSM recovers the replayed metadata before raft.RecoverCluster takes its one snapshot.
-type recoveringFSM struct{ *fsm.FSM }
+type recoveringFSM struct {
+	*fsm.FSM
+	before *metadata.Image
+}
 
-func (f recoveringFSM) Snapshot() (raft.FSMSnapshot, error) {
+func (f *recoveringFSM) Snapshot() (raft.FSMSnapshot, error) {
+	f.before = f.Image()
 	if err := f.Recover(); err != nil {
 		return nil, err
 	}
@@ -167,8 +176,11 @@ func (n *node) lastEntryTime() (time.Time, error) {
 	return entry.AppendedAt, nil
 }
 
-// LastEntry returns when a controller wrote the newest metadata that the node has, by that controller's clock; zero if unknown.
-func (r *Recovery) LastEntry() time.Time { return r.lastEntry }
+// LastContact returns the latest time at which the node is known to have heard from a controller; zero if there is none.
+func (r *Recovery) LastContact() time.Time { return r.lastContact }
+
+// ImageBefore returns the metadata as the node last knew it.
+func (r *Recovery) ImageBefore() *metadata.Image { return r.before }
 
 // Image returns the metadata of the recovered cluster.
 func (r *Recovery) Image() *metadata.Image { return r.image }

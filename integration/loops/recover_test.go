@@ -4,6 +4,8 @@ package loops
 
 import (
 	"fmt"
+	"os"
+	"path/filepath"
 	"slices"
 	"strings"
 	"testing"
@@ -105,7 +107,7 @@ func TestRecoveryFromStaleSurvivorReportsLoss(t *testing.T) {
 	}
 
 	preview := e2e.At(t).CLI("cluster", "recover", "--data", survivor.DataDir(), "--accept-loss", "4").RequireExit(0)
-	require.Regexp(t, `last received metadata from a controller of cluster \S+ at \d{4}-`, preview.Stdout)
+	require.Regexp(t, `last heard from a controller of cluster \S+ at \d{4}-`, preview.Stdout)
 	mark := c.MarkLogs()
 	e2e.StartNode(t, survivor)
 	for _, n := range c.Others(survivor) {
@@ -127,4 +129,23 @@ func TestRecoveryFromStaleSurvivorReportsLoss(t *testing.T) {
 	}
 	slices.Sort(events)
 	require.ElementsMatch(t, wantEvents, slices.Compact(events))
+}
+
+// Releases counted no loss for a partition whose only replica survives, and scripts pass that number.
+func TestRecoveryOfQuietNodeShowsLastContactAndTakesReleasedCount(t *testing.T) {
+	e2e.Parallel(t)
+	c := e2e.Start(t, 1, harness.Options{})
+	c.CreateUnreplicated("orders", 2)
+	n, lastChange := c.Node(1), time.Now().UTC().Format(time.RFC3339)
+	file := filepath.Join(n.DataDir(), "raft", "last-contact")
+	e2e.Await(t, e2e.LongWait, "a contact after the last change", func() error {
+		contact, err := os.ReadFile(file)
+		return e2e.Check(string(contact) > lastChange, string(contact), err)
+	})
+	require.NoError(t, n.Kill())
+	contact := e2e.ReadFile(t, file)
+	require.Contains(t, e2e.At(t).CLI("cluster", "recover", "--data", n.DataDir(), "--accept-loss", "1").Stderr, "nothing was changed")
+	r := e2e.At(t).CLI("cluster", "recover", "--data", n.DataDir(), "--accept-loss", "0").RequireExit(0)
+	require.Contains(t, r.Stdout, " at "+contact)
+	require.Contains(t, r.Stderr, "2 partitions may lose records")
 }

@@ -47,14 +47,20 @@ func recoverCluster(ctx context.Context, a *cli.App, dir string, accepted int) (
 	}
 	defer func() { err = errors.Join(err, r.Close()) }()
 	heard := "an unknown time"
-	if !r.LastEntry.IsZero() {
-		heard = r.LastEntry.UTC().Format(time.RFC3339)
+	if !r.LastContact.IsZero() {
+		heard = r.LastContact.UTC().Format(time.RFC3339)
 	}
-	fmt.Fprintf(a.Out, "node %d last received metadata from a controller of cluster %s at %s\n", r.NodeID, cli.Dash(r.ClusterID), heard)
+	fmt.Fprintf(a.Out, "node %d last heard from a controller of cluster %s at %s\n", r.NodeID, cli.Dash(r.ClusterID), heard)
 	fmt.Fprintln(a.Out, "later changes to topics, configs, users and ACLs are lost")
 	printPartitions(a, "lost unless another node has kept its disk, because no replica is here", r.Lost)
 	printPartitions(a, "may lack records that were committed without this node", r.Behind)
-	if err := acceptLoss(ctx, a, len(r.Lost)+len(r.Behind), accepted); err != nil {
+	atRisk := len(r.Lost) + len(r.Behind)
+	if accepted == r.KnownAtRisk && accepted != atRisk { // the number that earlier releases asked for
+		fmt.Fprintf(a.Err, "warning: --accept-loss %d counts only the partitions that this node knows to be at risk; %s may lose records\n",
+			accepted, cli.Count(atRisk, "partition"))
+		accepted = atRisk
+	}
+	if err := acceptLoss(ctx, a, atRisk, accepted); err != nil {
 		return err
 	}
 	if err := r.Commit(); err != nil {
