@@ -96,7 +96,7 @@ func (p *Partition) Answer(seq int64, a partition.FollowerResponse, batches []by
 		}
 	}()
 
-	if j.Unsafe {
+	if j.Unsafe && j.Action != partition.ActRestart { // a restart may have to wait, and makes its own copy
 		if err := p.keepLostHistory(rec, j.To); err != nil {
 			return true, p.logFailed(err)
 		}
@@ -115,7 +115,7 @@ func (p *Partition) Answer(seq int64, a partition.FollowerResponse, batches []by
 	case partition.ActReset:
 		return true, p.truncate(j, a, func() error { return p.log.Reset(j.To, j.ToEpoch) })
 	case partition.ActRestart:
-		return true, p.restartFollower(point)
+		return true, p.restartFollower(rec, point)
 	}
 	p.log.SetSafePoint(a.Safe)
 	if len(batches) > 0 {

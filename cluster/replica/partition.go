@@ -214,7 +214,7 @@ func (p *Partition) View(rec *metadata.Partition) (removed bool, err error) {
 		}
 	}
 	if err == nil && t.StartLeading {
-		err = p.continueRemoteLog()
+		err = p.continueRemoteLog(rec)
 	}
 	epochStart := p.log.EndOffset()
 	if err == nil && t.StartLeading {

@@ -104,8 +104,11 @@ func (p *Partition) restartPointAt(offset int64) *restartPoint {
 }
 
 // restartAt replaces the log by an empty one at the end of a remote log. The caller holds writeMu.
-func (p *Partition) restartAt(point *restartPoint) error {
+func (p *Partition) restartAt(rec *metadata.Partition, point *restartPoint) error {
 	remote, end := point.remote, p.log.EndOffset()
+	if err := p.keepLostHistory(rec, 0); err != nil { // any local record may differ from the remote log
+		return err
+	}
 	if err := p.log.Restart(remote.End, remote.EndEpoch, point.snapshot); err != nil {
 		return err
 	}
@@ -121,7 +124,7 @@ func (p *Partition) restartAt(point *restartPoint) error {
 
 // continueRemoteLog makes sure that the log of a new leader continues its remote log; see partition.ContinuesRemote. The caller holds
 // writeMu.
-func (p *Partition) continueRemoteLog() error {
+func (p *Partition) continueRemoteLog(rec *metadata.Partition) error {
 	remote := p.remoteLog()
 	if remote == nil {
 		return nil
@@ -136,7 +139,7 @@ func (p *Partition) continueRemoteLog() error {
 	if point == nil {
 		return errAwaitsRemote
 	}
-	return p.restartAt(point)
+	return p.restartAt(rec, point)
 }
 
 // planRestart returns where a follower restarts, nil if it has to wait, and the decision that remains. A follower that can do without the
@@ -160,11 +163,11 @@ func (p *Partition) planRestart(j partition.Decision) (*restartPoint, partition.
 }
 
 // restartFollower carries out partition.ActRestart. The caller holds writeMu.
-func (p *Partition) restartFollower(point *restartPoint) error {
+func (p *Partition) restartFollower(rec *metadata.Partition, point *restartPoint) error {
 	if point == nil {
 		return errAwaitsRemote
 	}
-	if err := p.restartAt(point); err != nil {
+	if err := p.restartAt(rec, point); err != nil {
 		return p.logFailed(err)
 	}
 	return nil

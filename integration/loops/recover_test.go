@@ -149,3 +149,28 @@ func TestRecoveryOfQuietNodeShowsLastContactAndTakesReleasedCount(t *testing.T) 
 	require.Contains(t, r.Stdout, " at "+contact)
 	require.Contains(t, r.Stderr, "2 partitions may lose records")
 }
+
+func TestTierRestartAfterRecoverySetsLocalRecordsAside(t *testing.T) {
+	e2e.OptIn(t, "tiering")
+	c := startWithObjects(t, 1, "a")
+	n := c.Nodes[0]
+	c.AlterConfig("orders", "local.retention.ms", "-2")
+	c.Send("orders", 0, "local")
+	e2e.StopNodes(t, n)
+	behind := copyData(t, n)
+
+	e2e.StartNode(t, n)
+	c.AlterConfig("orders", "local.retention.ms", "1")
+	c.fill("orders", "c", "d")
+	e2e.StopNodes(t, n)
+	survivor := copyData(t, n)
+	require.NoError(t, os.RemoveAll(filepath.Join(survivor, "orders-0")))
+	e2e.Exec(t, "cp", "-a", filepath.Join(behind, "orders-0"), survivor).RequireExit(0)
+	c.recoverFrom(survivor)
+
+	require.Equal(t, []string{"0:a", "1:local", "2:c", "3:d"}, c.CommittedValues("orders"))
+	kept, err := filepath.Glob(filepath.Join(n.DataDir(), "orders-0.*-stray", "*1.log"))
+	require.NoError(t, err)
+	require.Len(t, kept, 1)
+	require.Contains(t, e2e.ReadFile(t, kept[0]), "local")
+}
