@@ -90,6 +90,9 @@ func (i *Image) CheckRegistration(c *RegisterBroker) error {
 		return reject(ErrDuplicateBroker, "node %d is alive with data directory %s; %s may take its id when that process has exited",
 			b.ID, old.DirectoryID, b.DirectoryID)
 	}
+	if err := i.CheckLevel(c); err != nil {
+		return err
+	}
 	return i.CheckRoles(b.ID, b.Roles, 1) // the controller also checks raft.voters, which is not in the metadata
 }
 

@@ -7,7 +7,7 @@ import (
 )
 
 func (w *world) restartAs(id int32, roles Roles) error {
-	return w.restart(id, func(c *RegisterBroker) { c.Broker.Roles = roles }).Err
+	return w.tryRestart(id, func(c *RegisterBroker) { c.Broker.Roles = roles }).Err
 }
 
 func TestRolesNeedTheirLevel(t *testing.T) {

@@ -71,6 +71,12 @@ func (w *world) register(id int32) Result {
 // restart registers the next process of a node, after change has edited the registration.
 func (w *world) restart(id int32, change func(*RegisterBroker)) Result {
 	w.t.Helper()
+	r := w.tryRestart(id, change)
+	require.NoError(w.t, r.Err)
+	return r
+}
+
+func (w *world) tryRestart(id int32, change func(*RegisterBroker)) Result {
 	c := &RegisterBroker{Broker: Broker{
 		ID: id, Incarnation: fmt.Sprintf("i%d-%d", id, w.index), DirectoryID: fmt.Sprintf("d%d", id),
 		Listeners: map[string]Endpoint{"external": {Host: "n", Port: id}}, MinLevel: 1, MaxLevel: LatestLevel, Version: "test",
@@ -80,8 +86,9 @@ func (w *world) restart(id int32, change func(*RegisterBroker)) Result {
 	}
 	change(c)
 	r := w.apply(c)
-	require.NoError(w.t, r.Err)
-	w.run[id] = c
+	if r.Err == nil {
+		w.run[id] = c
+	}
 	return r
 }
 

@@ -77,6 +77,8 @@ func TestRolesTwoBrokersAndTiebreakerSurviveAnyLoss(t *testing.T) {
 		return e2e.Check(r.Code == 0, r)
 	})
 	require.NotRegexp(t, "skew|rack-critical|unchecked", c.CLI("health").Output())
+	require.NotRegexp(t, "not checked|few-voters|listener-missing", c.CLI("doctor").Output())
+	c.CLIf("node drain 1 --dry-run").RequireExit(0)
 	require.Regexp(t, `\n1 +controller\n`, c.CLI("node", "list").RequireExit(0).Stdout)
 
 	w := c.StartWriter("orders", "w", 200)

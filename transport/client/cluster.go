@@ -193,7 +193,7 @@ func (c *Client) Silent(ctx context.Context, nodes []Node) []Node {
 			responded[id] = true
 		}
 	})
-	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return responded[n.ID] || n.lacksListener() })
+	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return responded[n.ID] })
 }
 
 // forEachNode calls fn for each node, several at a time, and returns once all calls have returned.

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"errors"
 	"slices"
 	"sync"
 
@@ -11,6 +12,8 @@ import (
 
 // ControllerUnchecked is a warning: a controller-only node lacks the listener in use, so its disk and clock are unknown.
 const ControllerUnchecked = "controller-unchecked"
+
+var errLacksListener = errors.New("it is controller-only and lacks this listener; connect through one that it has")
 
 // ControllerOnly reports whether the node lacks the broker role.
 func (n *Node) ControllerOnly() bool { return n.Roles == metadata.ControllerOnly }

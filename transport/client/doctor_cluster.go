@@ -138,7 +138,7 @@ func (d *doctor) checkCertificates(context.Context) {
 }
 
 var (
-	fewVoters = doctorRule{"few-voters", SeverityWarning, "run at least three nodes, with raft.voters at 3 or more"}
+	fewVoters = doctorRule{"few-voters", SeverityWarning, "run at least three nodes with the controller role, and raft.voters at 3 or more"}
 	someRacks = doctorRule{"rack-missing", SeverityWarning,
 		"set node.rack (broker.rack) on every node: replicas are spread over racks only if all nodes have one"}
 	listenerMissing = doctorRule{"listener-missing", SeverityError,

@@ -78,6 +78,8 @@ func (d *doctor) addUnreachableNodes() {
 		switch e := d.endpointAt(n.Kafka); {
 		case !n.Up():
 			add(n.ID, errors.New("it is "+n.State))
+		case n.lacksListener():
+			add(n.ID, errLacksListener)
 		case e != nil && e.nodeErr != nil:
 			add(n.ID, e.nodeErr)
 		default:

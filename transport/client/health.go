@@ -106,7 +106,7 @@ func (c *Client) Health(ctx context.Context) (*Health, error) {
 	var quietNodes []int32
 	for _, n := range up(v.Nodes) {
 		if n.lacksListener() {
-			unchecked = append(unchecked, fmt.Sprintf("controller-only node %d lacks this listener, so its disk and clock are unknown", n.ID))
+			unchecked = append(unchecked, fmt.Sprintf("controller-only node %d lacks this listener, so its status is unknown", n.ID))
 		} else if !hasFacts(facts, n.ID) {
 			quiet = append(quiet, fmt.Sprintf("node %d did not report the state of its disk and replicas", n.ID))
 			quietNodes = append(quietNodes, n.ID)

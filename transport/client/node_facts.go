@@ -53,6 +53,10 @@ func (c *Client) NodeFacts(ctx context.Context, nodes []Node) []NodeFacts {
 		c.gap(err, "the disk usage and status of node %d are unknown", id)
 	}
 	err := c.forEachNode(ctx, up(nodes), func(id int32) {
+		if slices.ContainsFunc(nodes, func(n Node) bool { return n.ID == id && n.lacksListener() }) {
+			missed(id, errLacksListener)
+			return
+		}
 		f, err := fetchNodeFacts(ctx, c.Broker(int(id)), id)
 		if err != nil {
 			missed(id, err)

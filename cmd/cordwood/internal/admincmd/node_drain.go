@@ -128,6 +128,8 @@ func drain(ctx context.Context, a *cli.App, o *drainOptions) (cli.View, error) {
 			return &client.NoNodeError{Node: o.node}
 		case !n.Up():
 			return cli.NewFailure(cli.ExitRefused, "node %d is %s: it leads nothing", n.ID, n.State)
+		case n.ControllerOnly():
+			return nil // it leads nothing, so only the verdict is needed
 		}
 		return c.DrainNode(ctx, o.node, !o.cancel, client.ChangeOptions{DryRun: o.dryRun})
 	})
@@ -159,7 +161,7 @@ func drainRack(ctx context.Context, c *client.Client, cluster *client.Cluster, o
 	}
 	v.Node = v.Nodes[0]
 	for _, id := range v.Nodes {
-		if !cluster.Node(id).Up() {
+		if n := cluster.Node(id); !n.Up() || n.ControllerOnly() {
 			continue
 		}
 		if err := c.DrainNode(ctx, id, !o.cancel, client.ChangeOptions{DryRun: o.dryRun}); err != nil {
