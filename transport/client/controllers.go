@@ -10,8 +10,10 @@ import (
 	"cordwood/fsm/metadata"
 )
 
-// ControllerUnchecked is a warning: a controller-only node lacks the listener in use, so its disk and clock are unknown.
-const ControllerUnchecked = "controller-unchecked"
+// Reasons that concern controller-only nodes.
+const (
+	ControllerUnchecked = "controller-unchecked" // a warning: one lacks the listener in use, so its status is unknown
+)
 
 var errLacksListener = errors.New("it is controller-only and lacks this listener; connect through one that it has")
 
