@@ -39,6 +39,7 @@ func (b *Broker) limitUsage() []dialect.LimitUsage {
 		transactionUsage(b.transactions.Usage(), b.cfg.Transactions.MaxIDs),
 		groupUsage(b.groups.Usage()),
 		fetchSessionUsage(b.handlers.FetchSessionUsage()),
+		b.shareSessionUsage(),
 		[]dialect.LimitUsage{lagUsage(b.groups.LagUsage())},
 	)
 	isController, image := b.controller.IsController(), b.controller.Image()
@@ -117,6 +118,18 @@ func fetchSessionUsage(u api.SessionUsage) []dialect.LimitUsage {
 			"%d of %d fetch sessions are in use, and %s; raise limits.fetch_sessions_max", u.Sessions, u.MaxSessions, consequence)),
 		newUsage("fetch_session_partitions", int64(u.Partitions), int64(u.MaxPartitions), fmt.Sprintf(
 			"fetch sessions hold %d of %d partitions, and %s; add nodes", u.Partitions, u.MaxPartitions, consequence)),
+	}
+}
+
+func (b *Broker) shareSessionUsage() []dialect.LimitUsage {
+	const name, consequence = metadata.SettingShareMaxSessions, "at the limit new share consumers are rejected"
+	sessions, maxSessions := b.shares.Sessions(), b.controller.Image().MaxShareSessions()
+	partitions, maxPartitions := b.shares.SessionPartitions()
+	return []dialect.LimitUsage{
+		newUsage(name, int64(sessions), int64(maxSessions), fmt.Sprintf(
+			"%d of %d share sessions are open, and %s; raise %s", sessions, maxSessions, consequence, name)),
+		newUsage("share_session_partitions", partitions, maxPartitions, fmt.Sprintf(
+			"share sessions hold %d of %d partitions, and %s; add nodes", partitions, maxPartitions, consequence)),
 	}
 }
 

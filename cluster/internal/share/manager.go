@@ -84,6 +84,11 @@ func (m *Manager) Close() {
 // Sessions returns the number of share sessions.
 func (m *Manager) Sessions() int { return int(m.sessions.Load()) }
 
+// SessionPartitions returns the partitions in all sessions, and their limit.
+func (m *Manager) SessionPartitions() (used, limit int64) {
+	return m.sessionPartitions.Load(), maxSessionPartitions
+}
+
 // Apply follows a change of the metadata: leadership, deleted topics and configs.
 func (m *Manager) Apply(*metadata.Image, metadata.Delta) error {
 	for _, g := range m.allGroups() {
