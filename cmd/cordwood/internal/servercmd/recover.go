@@ -52,7 +52,7 @@ func recoverCluster(ctx context.Context, a *cli.App, dir string, accepted int) (
 	}
 	fmt.Fprintf(a.Out, "node %d last heard from a controller of cluster %s at %s\n", r.NodeID, cli.Dash(r.ClusterID), heard)
 	fmt.Fprintln(a.Out, "later changes to topics, configs, users and ACLs are lost")
-	printPartitions(a, "lost unless another node has kept its disk, because no replica is here", r.Lost)
+	printPartitions(a, "lost unless a non-voter has kept its disk, because no replica is here", r.Lost)
 	printPartitions(a, "may lack records that were committed without this node", r.Behind)
 	atRisk := len(r.Lost) + len(r.Behind)
 	if accepted == r.KnownAtRisk && accepted != atRisk { // the number that earlier releases asked for
