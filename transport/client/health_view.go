@@ -43,7 +43,7 @@ func (c *Client) viewSource(ctx context.Context, cluster *Cluster) (source kmsg.
 	_ = c.forEachNode(ctx, unfenced, func(id int32) { // an error means that no node responds
 		node := c.Broker(int(id))
 		view, isCordwood, err := describeCluster(ctx, node)
-		if err != nil || !isCordwood {
+		if err != nil || !isCordwood || view.ID != cluster.ID { // another cluster may have taken over the address
 			return
 		}
 		mu.Lock()
