@@ -16,7 +16,7 @@ node:
   # Rack or zone of this node. The replicas of a partition are spread over racks.
   rack: ""
   # A broker holds replicas and serves clients, and a controller may vote on metadata: "broker,controller", "controller" or "broker".
-  # With "broker,fallback-controller" the node may vote unless the cluster has a controller-only node.
+  # With "broker,fallback-controller" the node may vote unless the cluster has a controller-only node and enough other voters.
   roles: broker,controller
   # Directory for everything the node stores. Only one process can use it at a time.
   data_dir: /var/lib/cordwood

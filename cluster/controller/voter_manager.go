@@ -147,7 +147,8 @@ func (k *voterManager) facts(ctx context.Context) (voterState, uint64, error) {
 		Responses: maps.Clone(k.responses), Since: maps.Clone(k.since), Limit: c.opt.Voters, ReplaceAfter: c.opt.VoterReplaceAfter,
 		Fresh: voterFresh, Departures: departures(c.Image(), servers), Racks: racksOf(c.Image(), servers),
 	}
-	state.Roles = voteRoles(c.Image(), &state)
+	state.Roles = state.voteRoles(registeredRoles(c.Image(), &state))
+	state.PossibleVoters = c.Image().PossibleVotersWithout(metadata.NoNode)
 	state.Steady = k.steadiness.observe(&state)
 	return state, index, nil
 }

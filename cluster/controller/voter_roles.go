@@ -20,30 +20,55 @@ const (
 	voteForbidden                     // it is also demoted
 )
 
-// voteRoles returns the servers whose roles affect their vote.
-func voteRoles(image *metadata.Image, f *voterState) map[raft.ServerID]voteRole {
-	roles := map[raft.ServerID]voteRole{}
+// registeredRoles returns the roles of the servers that have registered.
+func registeredRoles(image *metadata.Image, f *voterState) map[raft.ServerID]metadata.Roles {
+	roles := map[raft.ServerID]metadata.Roles{}
 	for _, s := range f.Servers {
 		node, _ := splitServerID(s.ID)
-		registered, reported := metadata.BothRoles, f.Responses[s.ID].Roles
-		if b := image.Broker(node); b != nil {
-			registered = b.Roles
+		b := image.Broker(node)
+		if b == nil {
+			continue
 		}
-		if registered == metadata.BothRoles && reported == metadata.FallbackController {
-			registered = reported // it may have registered below RolesLevel, and this change is never refused
+		roles[s.ID] = b.Roles
+		if b.Roles == metadata.BothRoles && f.Responses[s.ID].Roles == metadata.FallbackController {
+			roles[s.ID] = metadata.FallbackController // it may have registered below RolesLevel, and this change is never refused
 		}
-		// The founder of a new cluster leads before it has registered.
-		yieldsToLeader := reported == metadata.FallbackController && f.Responses[f.Self].Roles == metadata.ControllerOnly
+	}
+	return roles
+}
+
+// voteRoles returns the servers whose roles affect their vote.
+func (f *voterState) voteRoles(registered map[raft.ServerID]metadata.Roles) map[raft.ServerID]voteRole {
+	fallbacksYield := f.fallbacksYield(registered)
+	barred := func(r metadata.Roles) bool { return !r.MayVote() || r == metadata.FallbackController && fallbacksYield }
+	roles := map[raft.ServerID]voteRole{}
+	for _, s := range f.Servers {
 		switch {
-		case !image.MayVote(node, registered):
+		case barred(registered[s.ID]):
 			roles[s.ID] = voteForbidden
-		case reported == metadata.BrokerOnly || yieldsToLeader:
+		case barred(f.Responses[s.ID].Roles):
 			roles[s.ID] = voteWithheld
-		case registered == metadata.ControllerOnly:
+		case registered[s.ID] == metadata.ControllerOnly:
 			roles[s.ID] = votePreferred
 		}
 	}
 	return roles
+}
+
+// fallbacksYield reports whether nodes with the controller role, one of them controller-only, can hold every vote. Until then the
+// fallback controllers vote like any node, so that adding a controller-only node never lowers the number of voters.
+func (f *voterState) fallbacksYield(registered map[raft.ServerID]metadata.Roles) bool {
+	controllers := map[int32]bool{} // by node, because a wiped one has two servers
+	hasControllerOnly := false
+	for id, roles := range registered {
+		hasRole := roles == metadata.BothRoles || roles == metadata.ControllerOnly
+		if hasRole && f.Departures[id] == 0 && !f.expired(id) {
+			node, _ := splitServerID(id)
+			controllers[node] = true
+			hasControllerOnly = hasControllerOnly || roles == metadata.ControllerOnly
+		}
+	}
+	return hasControllerOnly && len(controllers) >= f.Limit
 }
 
 // promotable reports whether a server is a non-voter that could take a vote now.
@@ -53,7 +78,7 @@ func (f *voterState) promotable(s raft.Server) bool {
 }
 
 // planForbiddenVote returns the next change that takes the vote from a node without the controller role, or nil. A successor is promoted
-// first. The number of voters drops below the limit only if too few servers may vote.
+// first. The number of voters drops below the limit only if too few nodes may vote, even with those that are down.
 func (f *voterState) planForbiddenVote(servers []raft.Server, voters int) *voterChange {
 	var leaving raft.Server
 	eligible := 0
@@ -73,7 +98,7 @@ func (f *voterState) planForbiddenVote(servers []raft.Server, voters int) *voter
 		return nil
 	case voters <= f.Limit && next >= 0:
 		return &voterChange{addVoter, servers[next].ID, servers[next].Address, "it replaces the broker " + string(leaving.ID)}
-	case eligible == 0 || voters <= min(f.Limit, eligible) || !f.quorumWith("", leaving.ID):
+	case eligible == 0 || voters <= min(f.Limit, max(eligible, f.PossibleVoters)) || !f.quorumWith("", leaving.ID):
 		return nil
 	case leaving.ID == f.Self:
 		return &voterChange{transferLeadership, leaving.ID, leaving.Address, why}

@@ -28,6 +28,8 @@ type voterState struct {
 	Racks  map[raft.ServerID]string
 	Steady map[raft.ServerID]bool
 	Roles  map[raft.ServerID]voteRole
+	// PossibleVoters counts the registered nodes that may vote, also those that were down for so long that Servers lacks them.
+	PossibleVoters int
 
 	Limit        int
 	ReplaceAfter time.Duration

@@ -88,7 +88,7 @@ func planOperation(
 		}
 	}
 	if spec.Kind == metadata.OperationDecommission {
-		mayVote := image.MayVote(spec.Node, image.Broker(spec.Node).Roles)
+		mayVote := image.Broker(spec.Node).Roles.MayVote()
 		if left := image.PossibleVotersWithout(spec.Node); mayVote && left < voters {
 			obstacles = append(obstacles, fmt.Sprintf("too few nodes: raft.voters is %d and %d would be left: add a node, or lower raft.voters",
 				voters, left))

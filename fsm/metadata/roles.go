@@ -11,7 +11,7 @@ const (
 	BothRoles      Roles = ""
 	ControllerOnly Roles = "controller"
 	BrokerOnly     Roles = "broker"
-	// FallbackController is a broker that may vote unless the cluster has a controller-only node.
+	// FallbackController is a broker that gives up its vote once the cluster has a controller-only node and enough other voters.
 	FallbackController Roles = "broker,fallback-controller"
 )
 
@@ -47,17 +47,12 @@ func (i *Image) countOthers(node int32, matches func(*Broker) bool) (n int) {
 	return n
 }
 
-// MayVote reports whether a node may be a voter if it has these roles.
-func (i *Image) MayVote(node int32, roles Roles) bool {
-	if roles == FallbackController {
-		return i.countOthers(node, func(b *Broker) bool { return b.Roles == ControllerOnly }) == 0
-	}
-	return roles != BrokerOnly
-}
+// MayVote reports whether a node with these roles can fill a vacancy among the voters.
+func (r Roles) MayVote() bool { return r != BrokerOnly }
 
 // PossibleVotersWithout counts the other nodes that may be voters, including those that are down.
 func (i *Image) PossibleVotersWithout(node int32) int {
-	return i.countOthers(node, func(b *Broker) bool { return i.MayVote(b.ID, b.Roles) && !i.Decommissioning(b.ID) })
+	return i.countOthers(node, func(b *Broker) bool { return b.Roles.MayVote() && !i.Decommissioning(b.ID) })
 }
 
 // CheckRoles rejects a change of roles that would strand a node's replicas, or leave fewer than voters nodes that may vote.
@@ -79,9 +74,7 @@ func (i *Image) CheckRoles(node int32, roles Roles, voters int) error {
 			return reject(ErrInfeasible, "node %d needs the broker role until %s has ended", node, running.Title())
 		}
 	}
-	// Below RolesLevel a FallbackController registers with both roles, so that difference need not be a change.
-	mayBeUpgrade := old.Roles == BothRoles && roles == FallbackController
-	losesVote := i.MayVote(node, old.Roles) && !i.MayVote(node, roles) && !mayBeUpgrade
+	losesVote := old.Roles.MayVote() && !roles.MayVote()
 	if left := i.PossibleVotersWithout(node); losesVote && left < voters {
 		return reject(ErrInfeasible, "node %d needs the controller role: only %d of %d voters would be left: "+
 			"add a node with that role, or lower raft.voters", node, left, voters)

@@ -42,9 +42,9 @@ func TestRoleChangesStrandNothing(t *testing.T) {
 	require.NoError(t, w.restartAs(1, BrokerOnly))
 	require.ErrorIs(t, w.restartAs(2, BrokerOnly), ErrInfeasible)
 
-	require.True(t, w.s.Image().MayVote(1, FallbackController))
+	require.NoError(t, w.restartAs(1, FallbackController))
 	require.NoError(t, w.restartAs(2, ControllerOnly))
-	require.False(t, w.s.Image().MayVote(1, FallbackController))
+	require.Equal(t, 1, w.s.Image().PossibleVotersWithout(2))
 }
 
 func TestProducerIDFloorOnlyRises(t *testing.T) {

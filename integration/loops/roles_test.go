@@ -118,6 +118,23 @@ func TestRolesDecideWhoVotes(t *testing.T) {
 	restartAs(1, "broker,controller")
 	restartAs(3, "broker")
 	awaitVoterIDs(t, c, 1, 4, 5)
-	require.Contains(t, c.CLIf("node decommission 5 --yes").Output(), "raft.voters is 3 and 2 would be left")
+	c.CLIf("node decommission 5 --yes").RequireExit(0)
+	awaitVoterIDs(t, c, 1, 2, 4)
+	require.Contains(t, c.CLIf("node decommission 4 --yes").Output(), "raft.voters is 3 and 2 would be left")
 	c.CLIf("node decommission 3 --yes").RequireExit(0)
+}
+
+func TestRolesHealthIgnoresWipedControllerThatFoundedAnotherCluster(t *testing.T) {
+	e2e.OptIn(t, "racks")
+	c := e2e.Start(t, 2, harness.Options{Roles: map[int]string{1: "controller", 2: "broker"}})
+	controller := c.Node(1)
+	require.NoError(t, controller.Kill())
+	health := func() string { return e2e.At(t, c.Node(2).External).CLI("health").Stdout }
+	e2e.AwaitValue(t, e2e.LongWait, "the loss of the controller", health, regexp.MustCompile("no-controller").MatchString)
+
+	require.NoError(t, os.RemoveAll(controller.DataDir()))
+	alone := regexp.MustCompile(`join: \[.*\]`).ReplaceAllString(e2e.ReadFile(t, controller.ConfigFile()), "join: []")
+	require.NoError(t, os.WriteFile(controller.ConfigFile(), []byte(alone), 0o600))
+	e2e.StartNode(t, controller)
+	require.Contains(t, health(), "no-controller")
 }

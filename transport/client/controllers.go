@@ -28,12 +28,15 @@ func brokers(nodes []Node) []Node {
 	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return n.ControllerOnly() })
 }
 
-// possibleVoters returns the nodes whose roles let them vote.
-func possibleVoters(nodes []Node) []Node {
+// possibleVoters returns the nodes whose roles let them be among that many voters.
+func possibleVoters(nodes []Node, voters int) []Node {
+	possible := slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool { return !n.Roles.MayVote() })
+	controllers := slices.DeleteFunc(slices.Clone(possible), func(n Node) bool { return n.Roles == metadata.FallbackController })
 	hasControllerOnly := len(brokers(nodes)) < len(nodes)
-	return slices.DeleteFunc(slices.Clone(nodes), func(n Node) bool {
-		return n.Roles == metadata.BrokerOnly || n.Roles == metadata.FallbackController && hasControllerOnly
-	})
+	if hasControllerOnly && len(controllers) >= voters {
+		return controllers
+	}
+	return possible
 }
 
 // controllerConns holds a connection to each controller-only node. kgo can address only the nodes that Metadata lists.

@@ -63,7 +63,7 @@ func (v *View) RackRisks() (risks []RackRisk) {
 		if racks.CanSpread(len(voters), majority) {
 			fix = "give a node in another rack the controller role"
 		}
-		if racksOf(possibleVoters(v.Nodes)).CanSpread(len(voters), majority) {
+		if racksOf(possibleVoters(v.Nodes, len(voters))).CanSpread(len(voters), majority) {
 			fix = "keep all nodes up and upgraded, and the controller moves a vote to another rack"
 		}
 		detail := fmt.Sprintf("voters %s have no majority, so no leader is elected and no ISR shrinks", IDList(voters))
