@@ -47,7 +47,7 @@ const TieringLevel int32 = 13
 // ShareGroupsLevel adds share groups.
 const ShareGroupsLevel int32 = 14
 
-// RepairLevel adds giving up damaged ranges. Their repair needs no metadata level.
+// RepairLevel adds giving up damaged ranges. Their repair needs no metadata level. It also adds State.fenceBackfills.
 const RepairLevel int32 = 15
 
 // RolesLevel adds node roles, and skips producer ids when a node registers with a restored data directory.

@@ -140,6 +140,9 @@ func (s *State) changeRemoteLog(c *RemoteLogChange) {
 		next.Manifest = c.Manifest
 	case OpLogStart:
 		next.Start = c.Offset
+		if next.Disabling && s.head.Level() >= RepairLevel {
+			s.fenceBackfills(c.Partition)
+		}
 	case OpSnapshotLost:
 		next.SnapshotLost = true
 	}
@@ -152,4 +155,14 @@ func (s *State) changeRemoteLog(c *RemoteLogChange) {
 		next.LastObject = "" // it is about to be deleted
 	}
 	s.putRemoteLog(c.Partition, &next)
+}
+
+// fenceBackfills starts a leader epoch. A replica that has not seen a new log start may still copy records below it from the store, after
+// it has reported a higher local start. If disabling ended on that report, the metadata would forget the log start, and that replica would
+// serve deleted records once it leads. Reports of the new epoch come from replicas that know the log start.
+func (s *State) fenceBackfills(id record.PartitionID) {
+	old := s.head.Partition(id)
+	next := old.clone()
+	next.raiseEpoch(old)
+	s.commit(old, next, noDataLoss, bumpIfChanged)
 }

@@ -212,6 +212,31 @@ func TestS186_DisablingKeepsWhatAnyReplicaHas(t *testing.T) {
 	})
 }
 
+func TestS186_LateBackfillBringsNoDeletedRecordBack(t *testing.T) {
+	play(t, tieredSetup, func(t *testing.T, w *World) {
+		committed(t, w, 5)
+		end := uploads(t, w, A, B, C)
+		retains(w, C)
+		require.NoError(t, w.alter(metadata.TopicConfigChange{Set: tieringConfigs(false)}))
+		w.runQuietly()
+
+		w.isolate(C)
+		w.tier.deleted = end
+		require.NoError(t, w.node(A).replica().RaiseStart(end))
+		w.runQuietly()
+		w.node(C).download()
+		require.Zero(t, w.log(C).StartOffset(), "C does not know of the deletion yet")
+
+		w.join(C)
+		require.NoError(t, w.elect(C))
+		w.learn()
+		require.Equal(t, end, w.node(C).replica().LogStart())
+		catchUp(w)
+		require.Nil(t, w.remote())
+		require.Equal(t, end, w.log(C).StartOffset())
+	})
+}
+
 func TestS187_EnablingKeepsEarlierLogStart(t *testing.T) {
 	setup := tieredSetup
 	setup.tieredLater = true
