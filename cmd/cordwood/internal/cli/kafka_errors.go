@@ -172,7 +172,7 @@ var ErrorNotes = map[string]errorNote{
 		"Stop the older one."},
 	"KAFKA_STORAGE_ERROR": {ExitOther,
 		"The node's disk failed, or is full (below storage.disk_stop).",
-		"See the node's log; free space, or replace the disk."},
+		"See the node's log; free space, or replace the disk. For a tiered topic, first see cordwood tier status."},
 	"UNKNOWN_PRODUCER_ID": {ExitOther,
 		"The producer's state has expired.",
 		"Clients continue with a new id."},

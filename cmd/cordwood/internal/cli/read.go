@@ -62,7 +62,7 @@ func (a *App) ReadLog(ctx context.Context, c *client.Client, l *LogReader, each 
 		return err
 	}
 	defer r.Close()
-	left := len(start)
+	left, stall := len(start), a.WatchStall(c, l.Topic)
 	for left > 0 {
 		idle, cancel := context.WithTimeout(ctx, ReadIdle)
 		fetches := r.PollRecords(idle, MaxPollRecords)
@@ -76,6 +76,9 @@ func (a *App) ReadLog(ctx context.Context, c *client.Client, l *LogReader, each 
 		ended, more, err := l.deliver(fetches, each)
 		if err != nil || !more {
 			return err
+		}
+		if l.Ends == nil {
+			stall.Polled(ctx, fetches, func() map[int32]int64 { return l.position })
 		}
 		if l.Ends != nil && time.Since(l.progress) >= ReadIdle {
 			finished, err := a.reachedEnds(ctx, c, l)
@@ -177,39 +180,12 @@ func (a *App) reachedEnds(ctx context.Context, c *client.Client, l *LogReader) (
 			l.position[p] = l.Ends[p]
 			ended = append(ended, p)
 		case stuck:
+			_, obstacle := a.storeObstacle(ctx, c, l.Topic, map[int32]int64{p: l.position[p]})
 			return ended, NewFailure(ExitUnreachable, "%s/%d: no records came for %s, from offset %d of %d%s",
-				l.Topic, p, a.Timeout, l.position[p], l.Ends[p], a.storeObstacle(ctx, c, l, p))
+				l.Topic, p, a.Timeout, l.position[p], l.Ends[p], obstacle)
 		}
 	}
 	return ended, nil
-}
-
-// storeObstacle explains a partition that is stuck at an uploaded offset. It returns "" for any other.
-func (a *App) storeObstacle(ctx context.Context, c *client.Client, l *LogReader, number int32) string {
-	ctx, cancel := context.WithTimeout(ctx, a.Timeout)
-	defer cancel()
-	topics, err := c.Topics(ctx, l.Topic)
-	if err != nil || int(number) >= len(topics[0].Partitions) {
-		return ""
-	}
-	p := &topics[0].Partitions[number]
-	if p.Info.Remote == nil || l.position[number] >= p.Info.Remote.End {
-		return ""
-	}
-	const inStore = ": they are in the object store"
-	if status, err := c.TierStatus(ctx, l.Topic); err == nil { // it needs Describe on the cluster
-		for _, n := range status.Nodes {
-			if n.Node == p.Leader && n.StoreError != "" {
-				return fmt.Sprintf("%s, which node %d cannot use: %s", inStore, n.Node, n.StoreError)
-			}
-		}
-		for _, tiered := range status.Partitions {
-			if tiered.Partition == number && tiered.Unreadable != "" {
-				return inStore + ", and unreadable: " + tiered.Unreadable
-			}
-		}
-	}
-	return inStore + "; see cordwood tier status"
 }
 
 // skipAborted ends the partitions that have only aborted records left. Their marker may lie beyond the end, so no record signals it.

@@ -34,6 +34,7 @@ func consumeAsMember(
 		return err
 	}
 	defer r.CloseAllowingRebalance() // leaves the group, so that the others need not wait for this member's session to end
+	stall := a.WatchStall(r, o.topic)
 	for left := o.count; ; {
 		maxRecords := int64(cli.MaxPollRecords)
 		if left > 0 {
@@ -60,12 +61,22 @@ func consumeAsMember(
 				return nil
 			}
 		}
+		stall.Polled(ctx, fetches, func() map[int32]int64 { return memberPositions(r, o.topic) })
 		if printed == 0 {
 			if end, err := atEnd(); err != nil || end {
 				return err
 			}
 		}
 	}
+}
+
+// memberPositions returns the committed offsets of a member's partitions.
+func memberPositions(r *client.Client, topic string) map[int32]int64 {
+	positions := map[int32]int64{}
+	for p, committed := range r.CommittedOffsets()[topic] {
+		positions[p] = committed.Offset
+	}
+	return positions
 }
 
 // printAndCommit prints records, and commits those that were printed even if the output fails or ctx has ended.
