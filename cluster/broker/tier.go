@@ -40,6 +40,7 @@ func (b *Broker) openTier(replicas *replica.Options) error {
 func (b *Broker) runTier(ctx context.Context) {
 	if b.tier == nil {
 		b.replicas.SetTierStore("")
+		tier.YieldAll(ctx, b.cfg.Node.ID, b.controller, tierReplicas{b}, b.log.With("component", "tier"))
 		return
 	}
 	b.tier.Run(ctx)

@@ -218,6 +218,11 @@ func (b *Broker) tierFacts() *dialect.TierFacts {
 			addTierFault(&f.Stalled, &p, fmt.Sprintf("no upload has completed for %s: %s", pending, why))
 		}
 	}
+	if b.tier != nil {
+		for p, detail := range b.tier.StoreAhead() {
+			addTierFault(&f.Ahead, &dialect.TierPartition{Topic: p.Topic, Partition: p.ID.Partition}, detail)
+		}
+	}
 	return f
 }
 

@@ -8,6 +8,7 @@ import (
 	"os/exec"
 	"path/filepath"
 	"strings"
+	"sync"
 	"testing"
 	"time"
 
@@ -144,6 +145,7 @@ func TestTierKeepsObjectsThatRestoredMetadataDoesNotKnow(t *testing.T) {
 	require.Equal(t, []string{"0:a", "1:only"}, c.CommittedValues("saved"))
 	c.check(0, "--delete-unknown --yes")
 	require.NoFileExists(t, unknown)
+	require.NotContains(t, c.CLI("health").Stdout, client.TierStoreAhead)
 	require.Equal(t, []string{"0:a", "1:x", "2:y", "3:z", "4:z"}, c.CommittedValues("orders"))
 }
 
@@ -162,4 +164,30 @@ func TestTierLeadershipLeavesANodeWithoutTheStore(t *testing.T) {
 	e2e.Await(t, 2*time.Minute, "another leader", func() error { return e2e.Check(c.Leader("orders", 0) != broken, broken.ID) })
 	c.awaitRemoteOnly("orders", 0, 2)
 	e2e.During(t, 7*time.Second, func() { require.NotEqual(t, broken.ID, c.Leader("orders", 0).ID) })
+}
+
+func TestTierNodeWithoutAURLIsExplainedAndYields(t *testing.T) {
+	e2e.OptIn(t, "tiering")
+	e2e.Parallel(t)
+	c := startWithObjects(t, 3, "a")
+	broken := c.Leader("orders", 0)
+	e2e.StopNodes(t, broken)
+	config, err := os.ReadFile(broken.ConfigFile())
+	require.NoError(t, err)
+	withoutURL := strings.ReplaceAll(string(config), c.store, "")
+	require.NoError(t, os.WriteFile(broken.ConfigFile(), []byte(withoutURL), 0o600))
+	e2e.StartNode(t, broken)
+	c.AwaitInSync("orders")
+	c.elect("orders", broken)
+	c.CommandLimit = 2 * time.Minute
+	var consumers sync.WaitGroup
+	outputs := make([]string, 2)
+	for i, flags := range []string{"", "-g billing"} {
+		consumers.Go(func() { outputs[i] = c.CLIf("consume orders -n 1 --timeout 5s %s", flags).Output() })
+	}
+	consumers.Wait()
+	for _, output := range outputs {
+		require.Contains(t, output, fmt.Sprintf("which node %d cannot use: it has no tier.url", broken.ID))
+	}
+	require.NotEqual(t, broken.ID, c.Leader("orders", 0).ID)
 }

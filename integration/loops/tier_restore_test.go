@@ -39,6 +39,7 @@ func TestTierCheckFindsAStoreThatIsAhead(t *testing.T) {
 
 	_, kinds := c.check(20, "--repair --delete-orphans")
 	require.Equal(t, []string{"store-ahead"}, kinds)
+	require.Contains(t, c.CLI("health").Stdout, "tier-store-ahead")
 	require.Len(t, c.storedKeys(".object"), 2)
 	require.Equal(t, []string{"0:a"}, c.CommittedValues("orders"))
 }

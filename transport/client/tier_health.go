@@ -14,13 +14,14 @@ const (
 	TierStoreUnavailable = "tier-store-unavailable"
 	TierUploadsStalled   = "tier-uploads-stalled"
 	TierDeletionPaused   = "tier-deletion-paused"
+	TierStoreAhead       = "tier-store-ahead"
 )
 
 // addTier adds what the nodes report about tiered storage. A store that a node cannot use explains its stalled uploads.
 func (h *Health) addTier(facts []NodeFacts) {
 	var unavailable []string
 	var cutOff []int32
-	var unreadable, stalled dialect.TierFaults
+	var unreadable, stalled, ahead dialect.TierFaults
 	paused := false
 	for i := range facts {
 		f, node := facts[i].Tier, facts[i].Node
@@ -29,6 +30,7 @@ func (h *Health) addTier(facts []NodeFacts) {
 		}
 		paused = paused || f.DeletionPaused
 		mergeTierFaults(&unreadable, f.Unreadable)
+		mergeTierFaults(&ahead, f.Ahead)
 		if f.StoreError == "" {
 			mergeTierFaults(&stalled, f.Stalled)
 			continue
@@ -44,6 +46,9 @@ func (h *Health) addTier(facts []NodeFacts) {
 	h.blame(TierStoreUnavailable, cutOff...)
 	if stalled.Count > 0 {
 		h.Warnings = append(h.Warnings, Reason{Kind: TierUploadsStalled, Count: stalled.Count, Details: stalled.Details})
+	}
+	if ahead.Count > 0 {
+		h.Warnings = append(h.Warnings, Reason{Kind: TierStoreAhead, Count: ahead.Count, Details: ahead.Details})
 	}
 	if paused {
 		h.warn(TierDeletionPaused, "the metadata was restored or copied, so tiered topics delete nothing, not even locally, "+

@@ -74,6 +74,7 @@ type TierFacts struct {
 	TierNode
 	Unreadable TierFaults `json:"unreadable,omitzero"`
 	Stalled    TierFaults `json:"stalled,omitzero"` // whose uploads have been due for a long time
+	Ahead      TierFaults `json:"ahead,omitzero"`   // in which a check has found TierStoreAhead
 }
 
 // TierFaults counts partitions, and describes the first few.

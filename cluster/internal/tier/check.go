@@ -147,6 +147,7 @@ func (in *Inspector) Check(ctx context.Context, id record.PartitionID, q dialect
 			if err := s.checkDirectory(ctx, result); err != nil {
 				return err
 			}
+			s.noteStoreAhead(result.Problems)
 		}
 		if s.lost == nil {
 			if err := s.checkObjects(ctx, q, result); err != nil {
@@ -170,6 +171,16 @@ func (in *Inspector) Check(ctx context.Context, id record.PartitionID, q dialect
 
 func (s *inspection) found(f finding) {
 	s.verdicts = append(s.verdicts, func(state *partitionState) { state.addFinding(f) })
+}
+
+func (s *inspection) noteStoreAhead(problems []dialect.TierProblem) {
+	detail := ""
+	for _, p := range problems {
+		if p.Kind == dialect.TierStoreAhead {
+			detail = p.Detail
+		}
+	}
+	s.verdicts = append(s.verdicts, func(state *partitionState) { state.storeAhead = detail })
 }
 
 // suspects reports whether an object has a finding. Only reading all of it clears that.

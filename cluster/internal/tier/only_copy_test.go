@@ -252,3 +252,27 @@ func TestYieldNeedsAnInSyncReplicaThatHasKeptTheStore(t *testing.T) {
 		require.EqualValues(t, 2, after(time.Second, 2, 3))
 	})
 }
+
+func TestOnlyALaterUploadShowsThatANodeCanWrite(t *testing.T) {
+	withFixture(t, func(t *testing.T, f *fixture) {
+		p, w := f.withObjects(1), &uploadWatch{}
+		w.reset(0)
+		require.Empty(t, w.uploaders(f.Image()))
+		p.addObject(100, 1)
+		time.Sleep(yieldAfter)
+		require.Empty(t, w.uploaders(f.Image()), "that upload may have preceded the failure")
+
+		f.store.setHook(failing("put", ""))
+		p.addSegment(100, 2)
+		settle()
+		require.True(t, f.tier.uploadsFail())
+		p.deleteRecords(3)
+		require.Empty(t, w.uploaders(f.Image()), "a deletion has moved the remote end")
+
+		f.store.setHook(nil)
+		p.addSegment(100, 3)
+		settle()
+		require.False(t, f.tier.uploadsFail())
+		require.Equal(t, map[int32]bool{1: true}, w.uploaders(f.Image()))
+	})
+}

@@ -38,6 +38,8 @@ type partitionState struct {
 	readErr    error
 	readOffset int64 // of readErr
 
+	storeAhead string // see Tier.StoreAhead
+
 	sizeLimit  sizeLimit
 	sweptBelow int64 // the log start offset at the last sweep of orphans
 

@@ -3,6 +3,7 @@ package tier
 import (
 	"cmp"
 	"errors"
+	"iter"
 	"sync/atomic"
 	"time"
 
@@ -127,6 +128,19 @@ func (t *Tier) Health() Health {
 		h.Err, h.Since = lasting.err, lasting.first
 	}
 	return h
+}
+
+// StoreAhead yields the partitions whose latest check in this leader epoch has found dialect.TierStoreAhead, with its detail.
+func (t *Tier) StoreAhead() iter.Seq2[Leader, string] {
+	return func(yield func(Leader, string) bool) {
+		for p := range t.leaders() {
+			detail := ""
+			t.update(p.ID, func(s *partitionState) { detail = s.storeAhead })
+			if detail != "" && !yield(p, detail) {
+				return
+			}
+		}
+	}
 }
 
 // PendingBytes returns what was ready to upload on this node at most a second ago.
