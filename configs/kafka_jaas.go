@@ -24,7 +24,12 @@ func (c *checker) hasClusterSecret() bool {
 	return c.cfg.Cluster.SecretFile != "" || c.src.jaas != nil && c.src.jaas.NodeSecret != ""
 }
 
-var jaasFileOption = regexp.MustCompile(`-Djava\.security\.auth\.login\.config==?["']?(?:file:)?([^\s"']+)`)
+var (
+	jaasFileOption    = regexp.MustCompile(`-Djava\.security\.auth\.login\.config==?["']?(?:file:)?([^\s"']+)`)
+	systemProperty    = regexp.MustCompile(`(?:^|\s)-D([^\s=]+)=(\S+)`)
+	propertyReference = regexp.MustCompile(`\$\{[^{}]+\}`)
+	providerReference = regexp.MustCompile(`\$\{[^}]*:[^}]*\}`)
+)
 
 // plainLogin returns the options of a listener's PlainLoginModule, from where Kafka looks for them; nil if it has none.
 func (t *translation) plainLogin(listener string) (options map[string]string, origin string) {
@@ -32,6 +37,9 @@ func (t *translation) plainLogin(listener string) (options map[string]string, or
 		return nil, "" // a handler decides by itself who may log in
 	}
 	inline := t.listenerProperty(listener, "plain.sasl.jaas.config")
+	if providerReference.MatchString(inline.value) {
+		t.fail(inline.origin, "it refers to a config provider, which Cordwood does not run: write the value itself, or use a JAAS file")
+	}
 	entries, origin := []string{inline.value}, inline.origin
 	if inline.value == "" {
 		entries, origin = t.jaasFileEntries(listener)
@@ -44,7 +52,28 @@ func (t *translation) plainLogin(listener string) (options map[string]string, or
 	if err != nil {
 		t.fail(origin, `the entry of PlainLoginModule is not of the form MODULE required user_NAME="PASSWORD";`)
 	}
+	if inline.value == "" {
+		t.expandSystemProperties(options, origin)
+	}
 	return options, origin
+}
+
+// expandSystemProperties replaces each ${NAME} in the options of a JAAS file, as Java does. Otherwise the reference would be the password.
+func (t *translation) expandSystemProperties(options map[string]string, file string) {
+	values := map[string]string{}
+	for _, m := range systemProperty.FindAllStringSubmatch(t.props["opts"].value, -1) {
+		values["${"+m[1]+"}"] = m[2]
+	}
+	for _, option := range slices.Sorted(maps.Keys(options)) {
+		options[option] = propertyReference.ReplaceAllStringFunc(options[option], func(reference string) string {
+			value, found := values[reference]
+			if !found {
+				t.fail(file, "%s refers to a ${NAME} that has no value: add -DNAME=VALUE to KAFKA_OPTS", option)
+				return reference
+			}
+			return value
+		})
+	}
 }
 
 // jaasFileEntries returns a listener's section of the file that KAFKA_OPTS names.

@@ -10,7 +10,8 @@ import (
 
 const (
 	jaasQuotedPattern = `"((?:[^"\\]|\\.)*)"|'((?:[^'\\]|\\.)*)'`
-	jaasOptionPattern = `([\w.-]+)\s*=\s*(?:` + jaasQuotedPattern + `|([^\s;"']+))`
+	jaasKeyPattern    = `([\w.$*[:^ascii:]-]+|"[^"\\]+")` // Java needs the quotes for a name such as user_ann@example.com
+	jaasOptionPattern = jaasKeyPattern + `\s*=\s*(?:` + jaasQuotedPattern + `|([^\s;"']+))`
 )
 
 var (
@@ -30,7 +31,7 @@ func JAASOptions(entry string) (map[string]string, error) {
 	}
 	options := map[string]string{}
 	for _, m := range jaasOption.FindAllStringSubmatch(entry, -1) {
-		options[m[1]] = jaasEscape.ReplaceAllStringFunc(m[2]+m[3], jaasUnescape) + m[4]
+		options[strings.Trim(m[1], `"`)] = jaasEscape.ReplaceAllStringFunc(m[2]+m[3], jaasUnescape) + m[4]
 	}
 	return options, nil
 }
