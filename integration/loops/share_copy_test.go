@@ -7,9 +7,11 @@ import (
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/integration/harness"
 	"cordwood/integration/internal/e2e"
+	"cordwood/transport/client"
 )
 
 // startQueue leaves the group workers with record 1 locked, and records 0 and 2 accepted.
@@ -85,4 +87,37 @@ func TestRestoreSkipsShareGroupWhoseConfigsAreForbidden(t *testing.T) {
 	require.Contains(t, out, "share group workers")
 	require.Equal(t, []string{"dlq.jobs", "jobs"}, target.TopicNames())
 	require.Empty(t, target.CLIf("group list -o name").RequireExit(0).Stdout)
+}
+
+func TestShareCopiesWarnOfMissingStartOffsets(t *testing.T) {
+	e2e.Parallel(t)
+	m, dir := newMirrorTest(t), t.TempDir()
+	m.source.CreateUnreplicated("jobs", 3)
+	m.source.Send("jobs", 0, "started")
+	m.source.Send("jobs", 1, "skipped") // partition 2 has nothing to skip
+	for group, starts := range map[string][]int64{"complete": {0, 0, 0}, "partial": {0, -1, -1}, "unstarted": {-1, -1, -1}} {
+		topic := kmsg.AlterShareGroupOffsetsRequestTopic{Topic: "jobs"}
+		for p, start := range starts {
+			topic.Partitions = append(topic.Partitions, kmsg.AlterShareGroupOffsetsRequestTopicPartition{Partition: int32(p), StartOffset: start})
+		}
+		req := &kmsg.AlterShareGroupOffsetsRequest{GroupID: group, Topics: []kmsg.AlterShareGroupOffsetsRequestTopic{topic}}
+		admin := m.source.Client()
+		e2e.Await(t, e2e.LongWait, "the start offsets are set", func() error {
+			resp, err := req.RequestWith(t.Context(), admin)
+			if err != nil {
+				return err
+			}
+			return client.Refused(group, resp.ErrorCode, resp.ErrorMessage)
+		})
+	}
+	backup := m.source.CLIf("backup create %s", dir).RequireExit(0).Output()
+	backup += m.target.CLIf("backup restore %s --rename jobs=restored", dir).RequireExit(0).Output()
+	m.start("")
+	m.awaitCaughtUp("jobs")
+	for topic, out := range map[string]string{"restored": backup, "jobs": m.promote("")} {
+		require.Contains(t, out, "share group partial has no start offset in partitions [1] of ")
+		require.Contains(t, out, "share group unstarted has no start offset in jobs")
+		require.NotContains(t, out, "share group complete")
+		require.Equal(t, "started\n", m.target.CLIf("consume %s --share-group partial -O end -e", topic).RequireExit(0).Stdout)
+	}
 }

@@ -108,10 +108,11 @@ func (c *creation) describe(ctx context.Context) (err error) {
 	if c.versions, err = c.source.Versions(ctx); err != nil {
 		return err
 	}
-	offsets, err := c.source.GroupOffsets(ctx, c.opt.Topics.Matches, c.opt.TxnWait)
+	offsets, unstarted, err := c.source.GroupOffsets(ctx, c.opt.Topics.Matches, c.opt.TxnWait)
 	if err != nil {
 		return err
 	}
+	c.warnings = append(c.warnings, unstarted...)
 	if c.m.ClusterID, c.topics, err = c.source.Topics(ctx, c.opt.Topics.Matches); err != nil {
 		return err
 	}

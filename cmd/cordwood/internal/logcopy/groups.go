@@ -31,10 +31,13 @@ type GroupOffset struct {
 type offsetSet map[GroupOffset]GroupOffset
 
 // GroupOffsets returns the offsets of all groups in the selected topics, sorted. It waits for transactions that are committing offsets.
-func (c *Conn) GroupOffsets(ctx context.Context, selects func(topic string) bool, wait time.Duration) ([]GroupOffset, error) {
+// The warnings name the share groups that read a topic and have no offset in it.
+func (c *Conn) GroupOffsets(
+	ctx context.Context, selects func(topic string) bool, wait time.Duration,
+) (offsets []GroupOffset, warnings []string, err error) {
 	groups, shareGroups, err := c.listGroups(ctx)
 	if err != nil {
-		return nil, fmt.Errorf("list groups: %w", err)
+		return nil, nil, fmt.Errorf("list groups: %w", err)
 	}
 	all := offsetSet{}
 	for pending := range slices.Chunk(groups, namesPerRequest) {
@@ -43,7 +46,7 @@ func (c *Conn) GroupOffsets(ctx context.Context, selects func(topic string) bool
 			return err
 		})
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
 	for pending := range slices.Chunk(shareGroups, namesPerRequest) {
@@ -52,10 +55,10 @@ func (c *Conn) GroupOffsets(ctx context.Context, selects func(topic string) bool
 			return err
 		})
 		if err != nil {
-			return nil, err
+			return nil, nil, err
 		}
 	}
-	return all.sorted(), nil
+	return all.sorted(), all.unstartedWarnings(), nil
 }
 
 // CurrentGroupOffsets is GroupOffsets without waiting: it returns what was committed before any transaction in progress. If some groups

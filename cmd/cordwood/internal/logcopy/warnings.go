@@ -55,3 +55,24 @@ func withoutOffset(run []GroupOffset, ends map[int32]int64) (partitions []int32)
 	slices.Sort(partitions)
 	return partitions
 }
+
+// unstartedWarnings names the share groups that have no start offset in any partition of a topic that they read. Nothing is copied for
+// such a topic, so OffsetWarnings cannot know of it.
+func (s offsetSet) unstartedWarnings() (warnings []string) {
+	type subscription struct{ group, topic string }
+	started := map[subscription]bool{}
+	for _, o := range s {
+		if o.Share {
+			key := subscription{o.Group, o.Topic}
+			started[key] = started[key] || o.Offset >= 0
+		}
+	}
+	for key, hasOffset := range started {
+		if !hasOffset {
+			warnings = append(warnings, fmt.Sprintf("share group %s has no start offset in %s, so it is not copied with that topic and may "+
+				"skip its records: in the target, check its settings and run cordwood group reset --share", key.group, key.topic))
+		}
+	}
+	slices.Sort(warnings)
+	return warnings
+}

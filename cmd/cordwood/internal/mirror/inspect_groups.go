@@ -17,13 +17,17 @@ func (l *Link) inspectGroups(ctx context.Context, i *inspection, names []string)
 		selected[l.State.Topics[name].Source] = true
 	}
 	var offsets []logcopy.GroupOffset
+	var unstarted []string
 	err := step(ctx, func(ctx context.Context) (err error) {
-		offsets, err = l.Source.GroupOffsets(ctx, func(name string) bool { return selected[name] }, 0)
+		offsets, unstarted, err = l.Source.GroupOffsets(ctx, func(name string) bool { return selected[name] }, 0)
 		return err
 	})
 	if err != nil {
 		i.block("source: %w", err)
 		return
+	}
+	for _, warning := range unstarted {
+		i.warnings = append(i.warnings, errors.New(warning))
 	}
 	i.offsets = l.localOffsets(offsets, i.ends)
 	withOffsets := groupsOf(offsets)
