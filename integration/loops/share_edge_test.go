@@ -65,6 +65,15 @@ func TestShareLargeRecordsAndHungMembers(t *testing.T) {
 		})
 	})
 
+	run("release-count", []string{"share.record.lock.duration.ms=60000"}, func(t *testing.T, q *jobQueue) {
+		q.c.Send(q.name, 0, "a", "b")
+		const release = "consume release-count --share-group release-count --acknowledge release -n 4"
+		require.Equal(t, "a\nb\na\nb\n", q.c.CLIf(release).RequireExit(0).Stdout)
+		q.c.CLIf("group set release-count share.delivery.count.limit=4 share.record.lock.duration.ms=5000").RequireExit(0)
+		require.Equal(t, "a\nb\n", q.c.CLIf(release).RequireExit(8).Stdout, "a repeat would use the last delivery")
+		require.Equal(t, []string{"a", "b"}, drainQueue(q.c.Endpoint, q.name, q.name))
+	})
+
 	run("release-at-limit", []string{"share.partition.max.record.locks=100"}, func(t *testing.T, q *jobQueue) {
 		q.c.Send(q.name, 0, jobValues(150)...)
 		out := q.c.CLIf("consume %s --share-group %[1]s --acknowledge release -e", q.name).RequireExit(8).Stdout

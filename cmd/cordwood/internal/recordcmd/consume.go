@@ -93,7 +93,8 @@ printed. -O applies to partitions without a committed offset. -e stops when the 
 With --share-group it takes records from a queue, and acknowledges each after printing it. -O applies to partitions in which a group
 without members has not started; without -O, so does the group's share.auto.offset.reset, if that is set. -e stops when the group has
 finished all records up to the current end. --acknowledge release uses one delivery of each record: it keeps them locked until the
-command ends, which is after half of the lock duration at the latest. --peek prints the unfinished records, and changes nothing.
+command ends, which is after half of the lock duration at the latest. Only -n without -e repeats records, if each keeps a delivery.
+--peek prints the unfinished records, and changes nothing.
 
 With --isolation-level read_committed, aborted records are skipped, and the end is the first record of the oldest open transaction.`,
 		Example: "  cordwood consume orders -O beginning -n 2 -f '%p:%o %T %k %v\\n'\n  cordwood consume orders -e -o json\n" +

@@ -24,7 +24,7 @@ const (
 // queueReader prints and acknowledges the records of a share group. It asks one leader at a time, for no more than it will print.
 //
 // A released record would come straight back, until its deliveries are used up. So releases wait for the end of the command, and that
-// comes before the first lock expires.
+// comes before the first lock expires. releaseToRepeat is the exception.
 type queueReader struct {
 	a      *cli.App
 	o      *consumeOptions
@@ -37,6 +37,8 @@ type queueReader struct {
 	printedIn  map[int32]int64
 	reachedEnd map[int32]bool // the last record before the end, or a later one, was printed
 	releaseBy  time.Time      // zero unless releases are waiting
+	released   int64          // of printed, by releaseToRepeat
+	lastRecord time.Time
 	lastNote   time.Time
 }
 
@@ -47,6 +49,11 @@ func (r *queueReader) run(ctx context.Context) error {
 			return err
 		}
 		idle = r.printed == before
+		if !idle {
+			r.lastRecord = time.Now()
+		} else if err := r.tolerate(ctx, r.releaseToRepeat(ctx)); err != nil {
+			return err
+		}
 		if r.o.toEnd && (idle || len(r.reachedEnd) > 0) {
 			if done, err := r.atEnd(ctx); err != nil || done {
 				return err
@@ -137,14 +144,18 @@ func (r *queueReader) flush(ctx context.Context, s *shareSession) {
 	}
 }
 
-func (r *queueReader) close(ctx context.Context) {
+func (r *queueReader) flushAll(ctx context.Context) {
 	for _, s := range r.member.sessions {
 		if s.epoch != openEpoch { // else its end has released them
 			r.flush(ctx, s)
 		}
 	}
+}
+
+func (r *queueReader) close(ctx context.Context) {
+	r.flushAll(ctx)
 	if r.kind == kgo.AckRelease && r.printed > 0 {
-		r.a.Note("released %s; each has used one of its deliveries, and is given up after the last. %s",
+		r.a.Note("released %s; each release uses one of a record's deliveries, and it is given up after the last. %s",
 			cli.Count(int(r.printed), "record"), peekHint)
 	}
 	if err := r.member.leave(ctx); err != nil {

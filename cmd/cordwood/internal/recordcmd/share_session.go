@@ -31,10 +31,11 @@ type shareSession struct {
 	topicID [16]byte
 	wanted  []int32 // partitions
 
-	epoch        int32
-	added        []int32 // the partitions that the leader has in the session
-	lockDuration time.Duration
-	pending      map[int32]map[int64]kgo.AckStatus // acknowledgements to send, by partition and offset
+	epoch          int32
+	added          []int32 // the partitions that the leader has in the session
+	lockDuration   time.Duration
+	mostDeliveries int16                             // of any record that was locked
+	pending        map[int32]map[int64]kgo.AckStatus // acknowledgements to send, by partition and offset
 }
 
 // fetch locks up to maxRecords records. It may return some together with the error of another partition.
@@ -103,6 +104,7 @@ func (s *shareSession) acquiredRecords(p *kmsg.ShareFetchResponseTopicPartition)
 		byOffset[r.Offset] = r
 	}
 	for _, acquired := range p.AcquiredRecords {
+		s.mostDeliveries = max(s.mostDeliveries, acquired.DeliveryCount)
 		for offset := acquired.FirstOffset; offset <= acquired.LastOffset && offset < end; offset++ {
 			if r := byOffset[offset]; r != nil {
 				records = append(records, r)
