@@ -63,7 +63,7 @@ func (l *Log) resumeActive(v *view) (resumed bool, err error) {
 	hasPoint := n > 0 && l.resumePoints[n-1].Segment == s.base
 	damaged := slices.ContainsFunc(l.knownRanges(), func(d DamagedRange) bool { return d.segment == s.base }) // a scan must find it again
 	if !hasPoint || damaged || l.CheckProducerState() != nil {
-		return false, nil
+		return false, nil //nolint:nilerr // the scan does without the point
 	}
 	point := &l.resumePoints[n-1]
 	next := *v

@@ -20,7 +20,7 @@ func awaitVoterIDs(t *testing.T, c *e2e.Cluster, want ...int) {
 	e2e.AwaitEqual(t, want, func() (voters []int) {
 		for _, n := range c.Info().Nodes {
 			if n.Voter {
-				voters = append(voters, int(n.ID))
+				voters = append(voters, n.ID)
 			}
 		}
 		return voters
