@@ -131,7 +131,8 @@ func corruptBeforeScrub(t *testing.T, c *e2e.Cluster) {
 		return byNode
 	}
 	began := time.Now()
-	l.flip(100, c.Node(1), c.Node(3))
+	l.flip(100, c.Node(1))
+	l.flip(200, c.Node(3)) // another batch, or the first repair's request could find it before the scrub
 	require.Equal(t, []int{1, 0, 1}, repaired())
 	require.Equal(t, []int{0, 0, 0}, repaired())
 	for _, r := range l.safety().Replicas {
