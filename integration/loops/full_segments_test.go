@@ -15,7 +15,7 @@ import (
 )
 
 func TestRestartReadsOnlyWhatIsAboveTheRecoveryPoint(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	const mib = 48
 	c := e2e.Start(t, 1, harness.Options{Production: true})
 	n := c.Node(1)
