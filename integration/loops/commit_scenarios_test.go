@@ -282,7 +282,8 @@ func TestScenariosRejectAFaultWithoutEffect(t *testing.T) {
 	require.NoError(t, syscall.Kill(r.awaitFrozen(), syscall.SIGCONT))
 	require.Equal(t, 8, r.wait())
 	result := r.result()
-	require.Contains(t, result.Error, "should be frozen, but a request to it did not time out")
+	// The second error comes if the node is resumed before the run has seen it stop.
+	require.Regexp(t, "should be frozen, but a request to it did not time out|still runs 5s after SIGSTOP", result.Error)
 	require.Empty(t, result.Rows)
 }
 
