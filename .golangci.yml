@@ -1,6 +1,6 @@
 version: "2"
 run:
-  timeout: 30m
+  timeout: 45m
   build-tags: [hashicorpmetrics, integration]
 linters:
   default: none
