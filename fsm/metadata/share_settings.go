@@ -38,7 +38,7 @@ const (
 )
 
 // DeadLetterAuthorKey is stored among a group's configs, but clients can neither see nor set it. It has the host, a space and the principal
-// of whoever last chose the dead-letter topic or turned on copies.
+// of the user who last set the dead-letter topic or enabled copies.
 const DeadLetterAuthorKey = "errors.deadletterqueue.author"
 
 // SettingDeadLetterEnable is the topic config that makes a topic a dead-letter topic.

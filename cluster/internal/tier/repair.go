@@ -39,7 +39,7 @@ type listing struct {
 }
 
 // Repair restores a missing identity object, uploads damaged objects again if the local log has their records, rebuilds a lost manifest,
-// and closes a gap between the remote end and the local log. It describes what it did. If the last object is lost for good, the first call
+// and closes a gap between the remote end and the local log. It describes what it did. If the last object is unrecoverable, the first call
 // only gives up its producer snapshot.
 //
 // It trusts only the committed record and the footers. The record names the last committed object, so following predecessors from there

@@ -21,7 +21,7 @@ func newTierCheck(a *cli.App) *cobra.Command {
 			"reach its local log. --deep also downloads every record and checks its checksum. --timeout does not limit the check.\n\n" +
 			"--repair uploads a missing or corrupt object again if the leader has its records, rebuilds a lost manifest from the objects' " +
 			"footers, closes a gap that old metadata has left, and restores the identity object of a store that has all manifests. If the " +
-			"last object is lost for good, it lets replicas start without the producer state in it, so that a retried batch may be " +
+			"last object is unrecoverable, it lets replicas start without the producer state in it, so that a retried batch may be " +
 			"appended twice. It never drops a record. --delete-orphans deletes what failed uploads of earlier leaders have left, in " +
 			"partitions that pass the check. --delete-unknown deletes objects with records that the log lacks, as after a restore of " +
 			"old disks: they may be the only copy. All three need Alter on the cluster.\n\n" +
