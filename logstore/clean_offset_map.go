@@ -15,10 +15,11 @@ const (
 // offsetMap maps keys to their latest offsets. It stores a 128-bit hash instead of the key: a collision is less likely than a
 // hardware failure. It grows with the keys up to a limit; a log with more is cleaned in several passes.
 type offsetMap struct {
-	seeds    [2]maphash.Seed
-	slots    []keySlot
-	maxSlots int
-	used     int
+	seeds      [2]maphash.Seed
+	slots      []keySlot
+	maxSlots   int
+	used       int
+	prefetched int64 // only keeps the compiler from dropping the loads of prefetch
 }
 
 type keyHash [2]uint64
@@ -57,9 +58,22 @@ func (m *offsetMap) hash(key []byte) keyHash {
 	return keyHash{maphash.Bytes(m.seeds[0], key), maphash.Bytes(m.seeds[1], key)}
 }
 
-// find returns the slot that has a hash, or the free one that would get it. Slots are in hash order, so grow writes sequentially.
-func (m *offsetMap) find(hash keyHash) *keySlot {
+// firstSlot returns where the search for a hash begins. Slots are in hash order, so grow writes sequentially.
+func (m *offsetMap) firstSlot(hash keyHash) uint64 {
 	i, _ := bits.Mul64(hash[0], uint64(len(m.slots)))
+	return i
+}
+
+// prefetch brings the first slots of some keys into the CPU cache.
+func (m *offsetMap) prefetch(keys []recordKey) {
+	for i := range keys {
+		m.prefetched += m.slots[m.firstSlot(keys[i].hash)].offset
+	}
+}
+
+// find returns the slot that has a hash, or the free one that would get it.
+func (m *offsetMap) find(hash keyHash) *keySlot {
+	i := m.firstSlot(hash)
 	for m.slots[i].offset != 0 && m.slots[i].hash != hash {
 		i++
 		if i == uint64(len(m.slots)) {
@@ -72,11 +86,10 @@ func (m *offsetMap) find(hash keyHash) *keySlot {
 func (m *offsetMap) crowded() bool { return m.used >= len(m.slots)/4*3 }
 
 // put records a key's latest offset. It returns false if the map is full.
-func (m *offsetMap) put(key []byte, offset int64) bool {
+func (m *offsetMap) put(hash keyHash, offset int64) bool {
 	if m.crowded() && len(m.slots) < m.maxSlots {
 		m.grow()
 	}
-	hash := m.hash(key)
 	s := m.find(hash)
 	if s.offset == 0 {
 		if m.crowded() {
@@ -89,6 +102,6 @@ func (m *offsetMap) put(key []byte, offset int64) bool {
 }
 
 // superseded reports whether a key has a newer record than the one at offset.
-func (m *offsetMap) superseded(key []byte, offset int64) bool {
-	return m.find(m.hash(key)).offset > offset+1
+func (m *offsetMap) superseded(hash keyHash, offset int64) bool {
+	return m.find(hash).offset > offset+1
 }

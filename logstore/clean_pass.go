@@ -29,9 +29,10 @@ type pass struct {
 	lastBatch map[int64]int64        // by producer: last offset of its last committed batch; -1 retains all its batches
 
 	reader                 record.RecordReader
-	keeps                  []bool // which records of the current batch are retained
-	tombstones             []int  // indexes into keeps
-	buf                    []byte // a rewritten batch
+	keys                   []recordKey // see hashKeys
+	keeps                  []bool      // which records of the current batch are retained
+	tombstones             []int       // indexes into keeps
+	buf                    []byte      // a rewritten batch
 	out                    *cleanedSegment
 	tombstonesRemovedBelow int64
 	retained               logState // delete horizon state of the retained batches
@@ -183,15 +184,11 @@ func (p *pass) readKeys(v *view, maxBytes int64) error {
 			if outside || h.Count == 0 || h.IsControl() || p.isAborted(h) {
 				return nil // aborted records supersede nothing
 			}
-			if p.reader.Reset(h, b) != nil {
-				return nil //nolint:nilerr // it stays
-			}
-			for p.reader.Next() {
-				r := &p.reader.Record
-				if r.Key == nil {
+			for k := range p.hashKeys(h, b) {
+				if k.null {
 					continue
 				}
-				if stored := p.newest.put(r.Key, r.Offset); !stored {
+				if stored := p.newest.put(k.hash, k.offset); !stored {
 					p.upto = h.BaseOffset
 					return errKeyMapFull
 				}
@@ -333,13 +330,11 @@ func (p *pass) cleanData(h *record.Header, b []byte) error {
 	aborted := p.isAborted(h)
 	p.keeps, p.tombstones = p.keeps[:0], p.tombstones[:0]
 	kept := 0
-	readable := p.reader.Reset(h, b) == nil
-	for readable && p.reader.Next() {
-		r := &p.reader.Record
-		keep := !aborted && r.Key != nil && !p.newest.superseded(r.Key, r.Offset)
+	for k := range p.hashKeys(h, b) {
+		keep := !aborted && !k.null && !p.newest.superseded(k.hash, k.offset)
 		if keep {
 			kept++
-			if r.Value == nil {
+			if k.tombstone {
 				p.tombstones = append(p.tombstones, len(p.keeps))
 			}
 		}

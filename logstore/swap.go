@@ -100,8 +100,10 @@ func (w *cleanedSegment) flush() error {
 	if _, err := w.f.WriteAt(w.buf, w.pos-int64(len(w.buf))); err != nil {
 		return wrapNoSpace(err)
 	}
+	written := writebackRange{file: w.f, off: w.pos - int64(len(w.buf)), n: int64(len(w.buf))}
 	w.buf = w.buf[:0]
 	if w.pos-w.synced < syncEvery {
+		_ = w.l.dir.startWriteback(written) // so that the fsync has less to wait for; that reports any failure
 		return nil
 	}
 	w.synced = w.pos

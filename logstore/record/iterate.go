@@ -91,6 +91,11 @@ type fields struct {
 }
 
 func (f *fields) varlong() int64 {
+	if len(f.b) > 0 && f.b[0] < 0x80 { // most have one byte
+		zigzag := int64(f.b[0])
+		f.b = f.b[1:]
+		return zigzag>>1 ^ -(zigzag & 1)
+	}
 	v, n := binary.Varint(f.b)
 	if n <= 0 {
 		f.b, f.bad = nil, true
