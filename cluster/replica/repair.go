@@ -51,15 +51,14 @@ func (m *Manager) damagedOnOpen(rec *metadata.Partition, class logstore.RestartC
 func (m *Manager) queueRepair(rec *metadata.Partition, s *damagedLog, reason string) {
 	id := rec.ID
 	m.periodic.addDamaged(id, s)
-	if damageApplied(rec, m.opt.NodeID) {
-		return
+	if !damageApplied(rec, m.opt.NodeID) {
+		m.opt.Logger.Warn("replica damaged: repairing it from its leader", "partition", id.String(), "reason", reason)
+		m.damage(id)
 	}
-	m.opt.Logger.Warn("replica damaged: repairing it from its leader", "partition", id.String(), "reason", reason)
-	m.damage(id)
 	if s.found == nil {
 		return
 	}
-	if err := s.found.Postpone(s.plan); err != nil {
+	if err := s.found.Postpone(s.plan); err != nil { // a full disk can delay even a repair that needs no report
 		m.opt.Logger.Warn("cannot record that a log awaits its recovery", "partition", id.String(), "err", err)
 	}
 }
