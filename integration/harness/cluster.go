@@ -47,7 +47,7 @@ type Options struct {
 	// Command returns a prefix for a node's command line, such as "ip netns exec NAME". The command must exec the node.
 	Command func(node int) []string
 	Stderr  io.Writer // receives a copy of every node's log; may be nil
-	// Production turns dev_mode off, as for users: no journal of disk operations, and records are sent with sendfile.
+	// Production turns dev_mode off, as for users: no fault injection, and no journal of disk operations.
 	Production bool
 	// Pprof serves /debug/pprof on the nodes' HTTP addresses.
 	Pprof bool

@@ -45,11 +45,13 @@ type cluster struct {
 	reclaims bool // the topics of each job are deleted after it, which also ends their write-back
 }
 
+// promptDeletion makes Kafka remove the files of a deleted topic at once.
+const promptDeletion = "log.segment.delete.delay.ms=500\nlog.initial.task.delay.ms=500\n"
+
 // onKafka calls f with a new Kafka cluster, and removes that afterwards.
 func (b *bench) onKafka(ctx context.Context, f func(cluster) error) (err error) {
-	// With these delays, deleted topics leave the disk promptly.
 	kafka := &systems.Kafka{Script: b.kafka, Dir: filepath.Join(b.dir, "kafka"), KeyStore: b.keys.file, Proxy: b.proxy,
-		Properties: "log.segment.delete.delay.ms=500\nlog.initial.task.delay.ms=500\n" + b.kafkaProperties}
+		Properties: promptDeletion + b.kafkaProperties}
 	defer func() { err = errors.Join(err, kafka.Stop(), os.RemoveAll(kafka.Dir)) }()
 	if _, err := kafka.Start(ctx); err != nil {
 		return err
@@ -76,11 +78,11 @@ func (b *bench) onCluster(ctx context.Context, who subject, f func(cluster) erro
 }
 
 // warmMemory fills the page cache, unless -cold is set.
-func (b *bench) warmMemory(ctx context.Context) error {
-	if b.cold {
+func (o options) warmMemory(ctx context.Context) error {
+	if o.cold {
 		return nil
 	}
-	return load.FillFreeMemory(ctx, b.dir)
+	return load.FillFreeMemory(ctx, o.dir)
 }
 
 const topicPrefix = "measured-"
@@ -112,11 +114,11 @@ func (b *bench) createTopic(ctx context.Context, c cluster, partitions, replicas
 	return topic.Name, load.Settled(ctx, c.system.Seeds(), topic.Name, partitions, replicas)
 }
 
-// deleteTopics deletes the topics of createTopic, and waits until their files are gone.
-func deleteTopics(ctx context.Context, c cluster) error {
+// deleteTopics deletes the topics with topicPrefix, and waits until their files are gone.
+func deleteTopics(ctx context.Context, seeds []string, dir string) error {
 	ctx, cancel := context.WithTimeout(ctx, drainTimeout)
 	defer cancel()
-	admin, err := kadm.NewOptClient(kgo.SeedBrokers(c.system.Seeds()...))
+	admin, err := kadm.NewOptClient(kgo.SeedBrokers(seeds...))
 	if err != nil {
 		return err
 	}
@@ -131,7 +133,7 @@ func deleteTopics(ctx context.Context, c cluster) error {
 		return fmt.Errorf("delete topics: %w", err)
 	}
 	return wait.Until(ctx, 200*time.Millisecond, func() error {
-		left, err := filepath.Glob(filepath.Join(c.dir, "*", "data", topicPrefix+"*"))
+		left, err := filepath.Glob(filepath.Join(dir, "*", "data", topicPrefix+"*"))
 		if len(left) > 0 {
 			return fmt.Errorf("%s is not deleted", left[0])
 		}

@@ -52,7 +52,8 @@ func (b *targetBench) compact(ctx context.Context, t targetTrial, keys int64) (f
 		return figures{}, err
 	}
 	defer producer.Close()
-	if err := errors.Join(writeKeysTwice(ctx, producer, keys), eachSegment(t.cluster, topic, flushFile), b.warmMemory(ctx)); err != nil {
+	// Filling the memory afterwards would evict the segments.
+	if err := errors.Join(b.warmMemory(ctx), writeKeysTwice(ctx, producer, keys), eachSegment(t.cluster, topic, flushFile)); err != nil {
 		return figures{}, err
 	}
 	var took time.Duration

@@ -146,7 +146,7 @@ func (b *distanceBench) warmJVM(ctx context.Context, c cluster) error {
 	if _, err := commitLatency(ctx, to, b.plan.producers, 10*commitRate, total-total/15-total/5); err != nil {
 		return err
 	}
-	return deleteTopics(ctx, c)
+	return deleteTopics(ctx, c.system.Seeds(), c.dir)
 }
 
 func (b *distanceBench) job(row string, roundTrip time.Duration) job {

@@ -62,7 +62,7 @@ func main() {
 	flag.StringVar(&opt.dir, "dir", "", "directory for data (default: the system's temporary directory)")
 	flag.IntVar(&opt.count, "count", 5000, "records that the synchronous producer sends in each round")
 	flag.IntVar(&opt.warmup, "warmup", 10000, "unmeasured requests before those, so that the JVM has compiled the request path")
-	flag.IntVar(&opt.rounds, "rounds", 3, "number of rounds; the first one is ignored")
+	flag.IntVar(&opt.rounds, "rounds", 4, "number of rounds; the first one is ignored")
 	flag.StringVar(&opt.kfake, "kfake", ".cache/kfake", "path of the kfake binary, for -startup")
 	flag.BoolVar(&opt.cold, "cold", false, "do not fill the page cache first")
 	flag.IntVar(&opt.failoverPartitions, "partitions", 0, "partitions in the row failover of -tiering (default 10,000; -short: 100)")
@@ -131,16 +131,13 @@ func inTempDir(opt options, f func(options) error) error {
 
 // compare runs both clusters side by side, and prints the table of measures. only selects kinds of phases.
 func compare(ctx context.Context, opt options, only ...string) (err error) {
-	if !opt.cold {
-		fmt.Fprintln(os.Stderr, "filling the page cache")
-		if err := load.WarmMemory(opt.dir); err != nil {
-			return err
-		}
+	if err := opt.warmMemory(ctx); err != nil {
+		return err
 	}
+	kafkaDir, ourDir := filepath.Join(opt.dir, "kafka"), filepath.Join(opt.dir, "cordwood")
 	both := [2]*contender{
-		{name: "Kafka", system: &systems.Kafka{Script: opt.kafka, Dir: filepath.Join(opt.dir, "kafka")}},
-		{name: "Cordwood", subject: subject{rule: "isr"},
-			system: &systems.Cordwood{Binary: opt.binary, Dir: filepath.Join(opt.dir, "cordwood")}},
+		{name: "Kafka", dir: kafkaDir, system: &systems.Kafka{Script: opt.kafka, Dir: kafkaDir, Properties: promptDeletion}},
+		{name: "Cordwood", subject: subject{rule: "isr"}, dir: ourDir, system: &systems.Cordwood{Binary: opt.binary, Dir: ourDir}},
 	}
 	for _, c := range both {
 		defer func() { err = errors.Join(err, c.system.Stop()) }()
@@ -175,7 +172,7 @@ func phases(ctx context.Context, opt options) []phase {
 	return []phase{
 		{"latency", "latency", 0, opt.rounds, func(c *contender, round int) error { return c.latency(ctx, opt, round > 0) }},
 		{"txn", "transaction latency", 1, 2, func(c *contender, _ int) error { return c.txnLatencies(ctx, opt) }},
-		{"txn", "transaction throughput", 0, opt.rounds, func(c *contender, round int) error { return c.txnThroughput(ctx, opt.bytes/2, round) }},
+		{"txn", "transaction throughput", 0, opt.rounds, func(c *contender, round int) error { return c.txnThroughput(ctx, opt, round) }},
 		{"load", "load", 0, opt.rounds, func(c *contender, round int) error { return c.round(ctx, opt, round > 0) }},
 		{"txn", "killed transaction coordinator", 1, 2, func(c *contender, _ int) error { return c.txnFailover(ctx, opt.openTxns) }},
 		{"load", "killed leader", 1, opt.rounds, func(c *contender, _ int) error { return c.failover(ctx, mGap) }},
@@ -251,6 +248,7 @@ type contender struct {
 	name    string
 	subject subject
 	system  systems.System
+	dir     string
 	topics  int
 	values  [mCount][]float64
 }
@@ -305,7 +303,7 @@ func (c *contender) round(ctx context.Context, opt options, counts bool) error {
 	if err := c.commits(ctx, topic); err != nil {
 		return err
 	}
-	grown, err := load.Grow(ctx, c.system.Seeds(), topic+"-grows", 0)
+	grown, err := load.Grow(ctx, c.system.Seeds(), "grows-"+topic, 0)
 	if err != nil {
 		return err
 	}
@@ -341,10 +339,16 @@ func (c *contender) latency(ctx context.Context, opt options, counts bool) error
 // topic creates a new topic with six partitions.
 func (c *contender) topic(ctx context.Context) (string, error) {
 	c.topics++
-	name := fmt.Sprintf("peers-%d", c.topics)
+	name := fmt.Sprint(topicPrefix, c.topics)
 	ctx, cancel := context.WithTimeout(ctx, time.Minute)
 	defer cancel()
-	return name, load.CreateTopic(ctx, c.system.Seeds(), name, 6, 3, map[string]string{"min.insync.replicas": "2"})
+	configs := map[string]string{"min.insync.replicas": "2", "file.delete.delay.ms": "500"}
+	return name, load.CreateTopic(ctx, c.system.Seeds(), name, 6, 3, configs)
+}
+
+// reclaim deletes the topics of a load. Their writeback would slow the next one, and all loads together would fill the disk.
+func (c *contender) reclaim(ctx context.Context, opt options) error {
+	return errors.Join(deleteTopics(ctx, c.system.Seeds(), c.dir), opt.warmMemory(ctx))
 }
 
 func (c *contender) throughput(ctx context.Context, opt options, acks int16) error {
@@ -370,7 +374,7 @@ func (c *contender) throughput(ctx context.Context, opt options, acks int16) err
 	}
 	c.note(rate, r.MBs())
 	c.note(cpu, (after-before).Seconds()/(float64(r.Bytes)/1e9))
-	return nil
+	return c.reclaim(ctx, opt)
 }
 
 // commits lets groups commit offsets. Cordwood's are on disk before it responds, Kafka's in the memory of the in-sync replicas.
@@ -393,7 +397,7 @@ func (c *contender) commits(ctx context.Context, topic string) error {
 	return nil
 }
 
-// print writes the table with the medians of all counted rounds.
+// print writes the table with the medians and ranges of all counted rounds.
 func print(w io.Writer, kafka, ours *contender) error {
 	tw := tabwriter.NewWriter(w, 0, 0, 2, ' ', 0)
 	fmt.Fprintf(tw, "three nodes each, in turns\t%s\t%s\tratio\taim\t\n", kafka.name, ours.name)
@@ -420,7 +424,8 @@ func print(w io.Writer, kafka, ours *contender) error {
 				verdict = "missed"
 			}
 		}
-		fmt.Fprintf(tw, "%s\t%.4g %s\t%.4g %s\t%.2f\t%s\t%s\n", m.what, k, m.unit, o, m.unit, o/k, aim, verdict)
+		fmt.Fprintf(tw, "%s\t%s %s\t%s %s\t%.2f\t%s\t%s\n",
+			m.what, medianAndRange(kafka.values[i]), m.unit, medianAndRange(ours.values[i]), m.unit, o/k, aim, verdict)
 	}
 	return tw.Flush()
 }

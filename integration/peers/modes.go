@@ -46,6 +46,8 @@ var modes = []mode{
 		flags:    []string{"workloads", "rates"},
 		defaults: map[string]string{"workloads": strings.Join(namesOf(diskWorkloads), ","), "rates": "full", "systems": targetSystems}},
 	{name: "fixed-rate", help: "measure the fixed-rate workloads", run: fixedRate},
+	{name: "overview", help: "measure throughput, the synchronous producer, groups and failovers",
+		run: func(ctx context.Context, o options, _ plan) error { return compare(ctx, o, "latency", "load") }},
 	{name: "latency", help: "measure the synchronous producer",
 		run: func(ctx context.Context, o options, _ plan) error { return compare(ctx, o, "latency") }},
 	{name: "transactions", help: "measure the synchronous producer and transactions",

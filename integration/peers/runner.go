@@ -99,7 +99,7 @@ func (b *bench) runJobs(ctx context.Context, c cluster, round int, jobs ...job) 
 			fmt.Fprintf(os.Stderr, "%s: %s [took %s]\n", t, summary, time.Since(began).Round(time.Second))
 		}
 		if c.reclaims {
-			b.fail("after "+t.String(), deleteTopics(ctx, c))
+			b.fail("after "+t.String(), deleteTopics(ctx, c.system.Seeds(), c.dir))
 		}
 	}
 }

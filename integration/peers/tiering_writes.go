@@ -75,7 +75,7 @@ func (b *tieringBench) produceUntiered(ctx context.Context, t targetTrial) (mbs 
 	if mbs, _, err = b.flood(ctx, t, topic); err != nil {
 		return 0, err
 	}
-	return mbs, deleteTopics(ctx, t.cluster) // which also ends its write-back
+	return mbs, deleteTopics(ctx, t.system.Seeds(), t.dir) // which also ends its write-back
 }
 
 // prime closes the first segment of each partition.
@@ -170,7 +170,7 @@ func (b *tieringBench) moveUntiered(ctx context.Context, t targetTrial) (time.Du
 	if err != nil {
 		return 0, err
 	}
-	return took, deleteTopics(ctx, t.cluster)
+	return took, deleteTopics(ctx, t.system.Seeds(), t.dir)
 }
 
 // prepareMove keeps the write-back of the old replicas out of the measurement.

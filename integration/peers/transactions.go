@@ -122,9 +122,8 @@ func (c *contender) txnLatency(ctx context.Context, topic string, during, pause 
 	return load.Quantile(took, 0.5), nil
 }
 
-// txnThroughput runs the same load with and without transactions. The order alternates, because the second run competes with the
-// write-back of the first. Round 0 is a warm-up.
-func (c *contender) txnThroughput(ctx context.Context, bytes int64, round int) error {
+// txnThroughput runs the same load with and without transactions. The order alternates. Round 0 is a warm-up.
+func (c *contender) txnThroughput(ctx context.Context, opt options, round int) error {
 	intervals := []time.Duration{0, commitInterval}
 	if round%2 == 1 {
 		slices.Reverse(intervals)
@@ -136,8 +135,8 @@ func (c *contender) txnThroughput(ctx context.Context, bytes int64, round int) e
 		}
 		target := load.Target{Seeds: c.system.Seeds(), Topic: topic, Acks: -1, CommitInterval: interval, Buffered: txnBuffered,
 			Login: c.retrying()}
-		r, err := load.Produce(ctx, target, bytes)
-		if err != nil {
+		r, err := load.Produce(ctx, target, opt.bytes/2)
+		if err := errors.Join(err, c.reclaim(ctx, opt)); err != nil {
 			return err
 		}
 		switch {
