@@ -70,7 +70,7 @@ func TestFindsEveryMutant(t *testing.T) {
 		t.Skip("run by make sim-mutants")
 	}
 	mutants := slices.Concat(mutant.Checks, mutant.Compaction, mutant.Groups, mutant.Transactions, mutant.FollowerReads, mutant.Imports,
-		mutant.Placement, mutant.Clocks, mutant.Reachability, mutant.Streams, mutant.Tiering, mutant.Shares)
+		mutant.Placement, mutant.Clocks, mutant.Reachability, mutant.Streams, mutant.Tiering, mutant.Shares, mutant.Repairs)
 	if *sampleFlag > 0 {
 		rand.New(rand.NewPCG(*fromFlag, 0)).Shuffle(len(mutants), func(i, j int) { mutants[i], mutants[j] = mutants[j], mutants[i] })
 		mutants = mutants[:*sampleFlag]
