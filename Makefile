@@ -3,7 +3,7 @@
 # Builds, tests and linters use the same flags, so that they share compiled packages. go.mod explains the tag.
 export GOFLAGS = -tags=hashicorpmetrics -trimpath
 export CGO_ENABLED = 0
-VERSION ?= v0.4.0+$(shell git rev-parse --short=12 HEAD 2>/dev/null || echo unknown)
+VERSION ?= v0.5.0+$(shell git rev-parse --short=12 HEAD 2>/dev/null || echo unknown)
 LDFLAGS  = -s -w -X main.version=$(VERSION)
 ROUNDS  ?= 2
 SEED    ?= 0
@@ -26,6 +26,7 @@ WEED    ?= $(shell command -v weed)
 FROM_KAFKA ?=
 RUN     ?=
 HALF    ?=
+PLATFORMS ?=
 # RACE=1 builds the nodes with the race detector. While GORACE is set, a report in a node's log fails the test or the torture run.
 ifeq ($(RACE),1)
 export GORACE = atexit_sleep_ms=0
@@ -378,7 +379,7 @@ bench-scale: build ## measure with 10,000 and 100,000 partitions of three replic
 delay_fsync = strace -f --seccomp-bpf -o /dev/null -e trace=fsync,fdatasync -e inject=fsync,fdatasync:delay_exit=$(FSYNC_DELAY)
 
 .PHONY: peers
-peers: build ## run the same load on Apache Kafka and on Cordwood (PEERS=-short, -latency, -transactions, -fixed-rate, -distance, -highest-rate, -share-groups, -tiering, -full-segments, -compaction or -disk; FSYNC_DELAY=2ms; needs Java and Maven)
+peers: build ## run the same load on Apache Kafka and on Cordwood (PEERS=-short, -overview, -latency, -transactions, -fixed-rate, -distance, -highest-rate, -share-groups, -tiering, -full-segments, -compaction or -disk; FSYNC_DELAY=2ms; needs Java and Maven)
 	go run $(if $(FSYNC_DELAY),-exec "$(delay_fsync)") ./integration/peers $(PEERS)
 
 .PHONY: startup
@@ -465,8 +466,8 @@ image-kafka: build bin/shells ## build cordwood:kafka, the replacement for Kafka
 	DOCKER_BUILDKIT=0 docker build -q --target prebuilt -f configs/docker/kafka/Dockerfile -t cordwood:kafka .
 
 .PHONY: dist
-dist: ## build release tarballs with SHA256SUMS, byte for byte reproducible
-	tools/dist.sh "$(VERSION)" "$(LDFLAGS)"
+dist: ## build release tarballs with SHA256SUMS, byte for byte reproducible (PLATFORMS=linux/amd64 builds only one)
+	tools/dist.sh "$(VERSION)" "$(LDFLAGS)" "$(PLATFORMS)"
 
 # Released names for selections of make integration. New tests get no target of their own: use make loop.
 .PHONY: kill-loops rolling failover controllers bootstrap reboot powerloss disk-loss restored

@@ -1,13 +1,17 @@
 #!/usr/bin/env bash
-# Builds the release tarballs: linux amd64 and arm64, darwin arm64, with SHA256SUMS. Each holds a list of the modules in the binary, which
+# Builds a release tarball for each platform, with SHA256SUMS. Each holds a list of the modules in the binary, which
 # scanners read (SBOM, CycloneDX). The same commit gives the same bytes.
-# usage: dist.sh VERSION LDFLAGS
+# usage: dist.sh VERSION LDFLAGS [PLATFORMS], such as "linux/amd64 darwin/arm64"; by default all
 set -euo pipefail
 cd "$(dirname "$0")/.."
-version=$1 ldflags=$2
+supported="linux/amd64 linux/arm64 darwin/arm64"
+version=$1 ldflags=$2 platforms=${3:-$supported}
+for target in $platforms; do
+  [[ " $supported " == *" $target "* ]] || { echo "unknown platform $target: choose from $supported" >&2; exit 2; }
+done
 rm -rf dist
 mkdir -p dist
-for target in linux/amd64 linux/arm64 darwin/arm64; do
+for target in $platforms; do
   name=cordwood-${version}-${target%/*}-${target#*/}
   mkdir -p "dist/$name"
   CGO_ENABLED=0 GOOS=${target%/*} GOARCH=${target#*/} go build -trimpath -buildvcs=false -ldflags "$ldflags" -o "dist/$name/cordwood" ./cmd/cordwood
