@@ -121,16 +121,17 @@ func requireSection(t *testing.T, link, source string) {
 }
 
 func TestEveryAlertIsDocumentedAndHasARunbook(t *testing.T) {
-	manual, err := os.ReadFile("../docs/operate/monitoring.md")
+	manual, err := os.ReadFile("../docs/reference/alerts.md")
 	require.NoError(t, err)
 	link := regexp.MustCompile(`^http://localhost:8081/docs\.html\?page=([\w-]+)(#.+)?$`)
 	for _, a := range monitoring.Alerts(t, "..") {
 		m := link.FindStringSubmatch(a.Annotations["runbook_url"])
 		require.NotNil(t, m, "runbook_url of %s", a.Name)
-		requireSection(t, "docs/operate/"+m[1]+".md"+m[2], a.Name)
+		runbook := "operate/" + m[1] + ".md" + m[2]
+		requireSection(t, "docs/"+runbook, a.Name)
 		require.NotEmpty(t, a.Annotations["summary"], a.Name)
-		row := "| [" + strings.TrimPrefix(a.Name, "Cordwood") + "](" + m[1] + ".md" + m[2] + ") | " + a.Labels["severity"] + " | " + a.For
-		require.True(t, strings.Contains(string(manual), row), "docs/operate/monitoring.md lacks the row %s", row)
+		row := "| [" + strings.TrimPrefix(a.Name, "Cordwood") + "](../" + runbook + ") | " + a.Labels["severity"] + " | " + a.For
+		require.True(t, strings.Contains(string(manual), row), "docs/reference/alerts.md lacks the row %s", row)
 	}
 }
 

@@ -154,6 +154,23 @@ func TestNamesInSource(t *testing.T) {
 	), nil)
 }
 
+// TestRunbookAnchors covers the pages that alerts, health and the console link to. A section's anchor is derived from its heading.
+func TestRunbookAnchors(t *testing.T) {
+	pages, err := filepath.Glob(filepath.Join(*root, "docs/operate/*.md"))
+	require.NoError(t, err)
+	var lines []string
+	for _, page := range pages {
+		name := filepath.Base(page)
+		lines = append(lines, name)
+		for line := range strings.Lines(read(t, page)) {
+			if strings.HasPrefix(line, "##") {
+				lines = append(lines, name+" "+strings.Trim(line, "# \n"))
+			}
+		}
+	}
+	requireKept(t, "runbooks", lines, strings.ToLower)
+}
+
 // source concatenates the files below dirs whose names match pattern, except tests.
 func source(t *testing.T, pattern string, dirs ...string) string {
 	var text strings.Builder
