@@ -154,6 +154,14 @@ func TestCleanStartReadsLittleAndKeepsAllBatchesOfAProducer(t *testing.T) {
 	l.requireSameState(newLargeLog(t, 1990))
 }
 
+func TestCleanStartOfASmallLogKeepsAllBatchesOfAProducer(t *testing.T) {
+	l := newLargeLog(t, 9)
+	l.SetHighWatermark(9)
+	l.stop(Clean)
+	l.start(Clean)
+	require.Equal(t, newLargeLog(t, 9).producers.byID, l.producers.byID)
+}
+
 func TestStartAfterAKillReadsOnceFromTheRecoveryPoint(t *testing.T) {
 	l := newLargeLog(t, 1500)
 	_, err := l.Flush()
