@@ -32,8 +32,8 @@ var inStructure = map[string]string{
 	"deleteOnReplay": "a node acts once, on the image at its registration, and never on an older record",
 }
 
-// atLeast is how many mutants have to be found in all, and how many by random schedules; see countsAsRandom.
-const atLeast, atLeastRandom = 212, 42
+// atLeastRandom is how many mutants have to be found by random schedules; see countsAsRandom.
+const atLeastRandom = 42
 
 // countsAsRandom reports whether a mutant counts towards atLeastRandom.
 func countsAsRandom(name string) bool {
@@ -94,16 +94,16 @@ func TestFindsEveryMutant(t *testing.T) {
 	// Most are found soon: spend the whole budget only where that is needed.
 	h.round(*budgetFlag/firstShare, func(finding) bool { return true })
 	h.round(*budgetFlag/secondShare, h.needed)
-	h.round(*budgetFlag/thirdShare, func(f finding) bool { return !f.found() || h.needed(f) })
-	h.round(*budgetFlag, func(f finding) bool { return !f.found() && h.needed(f) })
+	h.round(*budgetFlag/thirdShare, h.needed)
+	h.round(*budgetFlag, func(f finding) bool { return !f.found() })
 	h.round(*budgetFlag, h.needed)
 	all, random := h.count()
 	for name, why := range inStructure {
 		fmt.Printf("%-20s cannot be dropped: %s\n", name, why)
 	}
 	fmt.Printf("%d of %d found, %d by random schedules (transactions and follower reads aside)\n", all, len(mutants)+len(inStructure), random)
-	if all < atLeast || random < atLeastRandom {
-		t.Errorf("at least %d have to be found, %d by random schedules", atLeast, atLeastRandom)
+	if all < len(mutants) || random < atLeastRandom {
+		t.Errorf("all %d have to be found, %d by random schedules", len(mutants), atLeastRandom)
 	}
 }
 
@@ -160,8 +160,8 @@ func (h *hunt) count() (all, random int) {
 
 // needed reports whether a longer search for a mutant could raise a count that is still too low.
 func (h *hunt) needed(f finding) bool {
-	all, random := h.count()
-	return !f.found() && all < atLeast || f.random == "" && random < atLeastRandom && countsAsRandom(f.name)
+	_, random := h.count()
+	return !f.found() || f.random == "" && random < atLeastRandom && countsAsRandom(f.name)
 }
 
 func listed(rows []mutant.Mutant, name string) bool {
