@@ -10,7 +10,7 @@ import (
 
 // describeShareOffsets handles DescribeShareGroupOffsets for one group. As in Kafka, whatever does not exist has the start offset -1 and no
 // error. The shard knows no end offsets: it sets Lag to the number of finished records above the start offset, and the caller must replace
-// that with the lag.
+// that with the lag. The caller must also pass each partition to TakeShareHistory.
 func (s *Shard) describeShareOffsets(q *RequestContext, req *kmsg.DescribeShareGroupOffsetsRequest) {
 	requested := &req.Groups[0]
 	if requested.GroupID == "" {
@@ -32,7 +32,13 @@ func (s *Shard) describeShareOffsets(q *RequestContext, req *kmsg.DescribeShareG
 		}
 		for _, n := range t.Partitions {
 			one := kmsg.DescribeShareGroupOffsetsResponseGroupTopicPartition{Partition: n, StartOffset: record.NoOffset}
-			if p := shares[record.PartitionID{Topic: x.TopicID, Partition: n}]; p != nil {
+			id := record.PartitionID{Topic: x.TopicID, Partition: n}
+			switch p := shares[id]; {
+			case p == nil:
+			case p.predatesLoss(s.now.Image.Partition(id)):
+				one.StartOffset, one.LeaderEpoch = p.StartOffset, p.leaderEpoch
+				one.UnknownTags.Set(tagShareBeforeLoss, p.encodeHistory())
+			default:
 				one.StartOffset, one.LeaderEpoch, one.Lag = p.StartOffset, p.leaderEpoch, p.finished()
 				if withSettled && !described[p] {
 					described[p] = true

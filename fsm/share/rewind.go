@@ -4,6 +4,7 @@ import (
 	"math"
 
 	"cordwood/fsm/group"
+	"cordwood/fsm/partition"
 )
 
 // After an unsafe election, offsets are reused for other records, and the stored state must not hide those. It stays valid for the prefix
@@ -36,15 +37,15 @@ func recentEpochs(log Log, current int32, logStart int64) ([]group.ShareEpochEnd
 	return epochs, nil
 }
 
-// commonPrefix returns an offset below which log has the records that the stored state refers to.
-func commonPrefix(log Log, stored group.ShareReadResult) (int64, error) {
+// CommonPrefix returns an offset below which a log has the records that the stored state refers to. epochEnd is its Log.EpochEnd.
+func CommonPrefix(epochEnd func(epoch int32) (partition.EpochEnd, error), stored group.ShareReadResult) (int64, error) {
 	if len(stored.Epochs) == 0 {
 		// A reset: an operator chose the start offset while WriteEpoch was current, and nothing has been acknowledged since.
-		own, err := log.EpochEnd(stored.WriteEpoch)
+		own, err := epochEnd(stored.WriteEpoch)
 		return own.End, err
 	}
 	for _, written := range stored.Epochs {
-		own, err := log.EpochEnd(written.Epoch)
+		own, err := epochEnd(written.Epoch)
 		if err != nil {
 			return 0, err
 		}

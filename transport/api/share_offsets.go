@@ -56,6 +56,7 @@ func handleDescribeShareGroupOffsets(h *Handlers, _ context.Context, r *transpor
 			}
 			resp.Groups = append(resp.Groups, g)
 		}
+		h.rewindShareOffsets(ctx, resp.Groups)
 		if req.Version >= 1 {
 			h.addShareLags(ctx, resp.Groups)
 		}
@@ -122,7 +123,7 @@ func shareLagQueries(img *metadata.Image, g *kmsg.DescribeShareGroupOffsetsRespo
 			position := group.Position{Offset: p.StartOffset, Finished: p.Lag}
 			p.Lag = unknownLag
 			known := img.Partition(record.PartitionID{Topic: t.TopicID, Partition: p.Partition})
-			if known == nil || p.StartOffset < 0 {
+			if known == nil || p.StartOffset < 0 || p.ErrorCode != 0 {
 				continue
 			}
 			q := queries[known.Leader]
