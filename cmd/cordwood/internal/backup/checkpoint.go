@@ -170,7 +170,7 @@ func (c *creation) writeCheckpoint(ctx context.Context) error {
 		}
 		state, last := p.uploaded(durable), &m.Topics[len(m.Topics)-1]
 		last.Partitions = append(last.Partitions, state)
-		useful = useful || state.LastBatch != nil
+		useful = useful || slices.ContainsFunc(state.Ranges, func(r offsetRange) bool { return written[r.Key].Size > 0 })
 	}
 	if !useful {
 		return nil
@@ -201,8 +201,8 @@ func (p *partitionCopy) uploaded(durable map[*offsetRange]bool) partition {
 	return state
 }
 
-// checkLastBatch returns ErrDiverged unless the source has the last batch of a checkpoint. Leader epochs do not reveal a source whose
-// data directories were restored. The remedy for that is a full backup, so a resumed one must not rely on them.
+// checkLastBatch returns ErrDiverged unless the source has the last batch that is reused. Leader epochs do not reveal a source whose
+// data directories were restored, because it uses them again.
 func (p *partitionCopy) checkLastBatch(ctx context.Context) error {
 	want := p.reused.LastBatch
 	if want == nil || want.LastOffset < p.Start {

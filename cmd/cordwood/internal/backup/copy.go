@@ -95,8 +95,10 @@ func (c *creation) copyRecords(ctx context.Context) error {
 	}
 	maps.Copy(c.objects, written)
 	for _, p := range c.copies {
+		p.LastBatch = p.reused.LastBatch
 		for _, r := range p.added {
 			p.Ranges = append(p.Ranges, r.offsetRange)
+			p.LastBatch = cmp.Or(r.lastBatch, p.LastBatch)
 		}
 	}
 	return nil
@@ -221,6 +223,11 @@ func (p *partitionCopy) copyToTarget(ctx context.Context, cursor *logcopy.Cursor
 		}
 		if err != nil {
 			return err
+		}
+		if chunk.Compacted && p.base.ID != "" && len(p.Ranges) > 0 { // cleanup.policy was changed, and changed back
+			p.warn("%s is copied again: the source has compacted it since the previous backup", p.name())
+			cursor = p.restart(p.Start)
+			continue
 		}
 		progress := min(chunk.End, p.target) - chunk.From
 		if p.compacted() {

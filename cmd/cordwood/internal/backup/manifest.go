@@ -87,7 +87,7 @@ type partition struct {
 	Epoch  int32         `json:"leaderEpoch"` // of the batch before End; -1 unknown
 	Ranges []offsetRange `json:"ranges"`
 
-	LastBatch *batchID `json:"lastBatch,omitempty"` // only in a checkpoint; nil if it has nothing beyond its base
+	LastBatch *batchID `json:"lastBatch,omitempty"` // nil if there is none, or an earlier release has copied it
 }
 
 // offsetRange locates the offsets [From, End) of a partition in an object.

@@ -164,6 +164,9 @@ func (v *mirrorFailoverView) Table(w io.Writer, _ bool) {
 			break
 		}
 	}
+	for _, warning := range v.Warnings {
+		_, _ = fmt.Fprintln(w, "warning:", warning)
+	}
 	for _, problem := range v.Problems {
 		_, _ = fmt.Fprintln(w, "the copier reported:", problem)
 	}

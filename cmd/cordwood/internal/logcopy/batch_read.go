@@ -16,6 +16,9 @@ import (
 // ErrUnreadable means that a batch is corrupt.
 var ErrUnreadable = errors.New("unreadable batch")
 
+// ErrThrottled means that a fetch has returned nothing because of a quota.
+var ErrThrottled = errors.New("a quota throttles the fetches")
+
 // Bound selects an offset of a partition.
 type Bound int
 
@@ -150,7 +153,7 @@ func (c *Conn) Fetch(ctx context.Context, items []*Fetched, maxBytes int32, maxW
 			}
 		}
 		if len(resp.Topics) == 0 && resp.ThrottleMillis > 0 {
-			return errors.New("a quota throttles the fetches")
+			return ErrThrottled
 		}
 		return kerr.ErrorForCode(resp.ErrorCode)
 	})

@@ -29,12 +29,15 @@ func TestAdvance(t *testing.T) {
 		records [][]byte
 		want    Chunk
 	}{
-		"partial last batch":        {Position{10, 3}, [][]byte{batch(10, 2), batch(12, 1)[:65]}, Chunk{10, 12, batch(10, 2), false, false}},
-		"log starts inside a batch": {Position{11, -1}, [][]byte{batch(10, 3)}, Chunk{11, 13, batch(10, 3), false, false}},
-		"gap":                       {Position{5, 3}, [][]byte{batch(10, 1)}, Chunk{5, 11, batch(10, 1), true, false}},
-		"compacted tail":            {Position{10, 3}, [][]byte{tail}, Chunk{10, 15, tail, true, false}},
+		"partial last batch": {Position{10, 3}, [][]byte{batch(10, 2), batch(12, 1)[:65]},
+			Chunk{10, 12, batch(10, 2), false, false, false}},
+		"log starts inside a batch": {Position{11, -1}, [][]byte{batch(10, 3)}, Chunk{11, 13, batch(10, 3), false, false, false}},
+		"gap":                       {Position{5, 3}, [][]byte{batch(10, 1)}, Chunk{5, 11, batch(10, 1), true, true, false}},
+		"compacted tail":            {Position{10, 3}, [][]byte{tail}, Chunk{10, 15, tail, true, true, false}},
 		"empty batch and epoch marker": {Position{10, 3}, [][]byte{record.NewFiller(8, 11, 3), batch(12, 1), at(13, record.NewEpochMarker(1))},
-			Chunk{10, 14, batch(12, 1), true, false}},
+			Chunk{10, 14, batch(12, 1), true, true, false}},
+		"one-offset filler and epoch marker": {Position{10, 3}, [][]byte{record.NewFiller(10, 10, 3), at(11, record.NewEpochMarker(1))},
+			Chunk{10, 12, []byte{}, true, false, false}},
 	} {
 		chunk, err := c.from.advance(slices.Concat(c.records...))
 		require.NoError(t, err, name)

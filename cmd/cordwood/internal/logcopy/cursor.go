@@ -33,6 +33,8 @@ type Chunk struct {
 	// batch may begin below From if the log starts there.
 	Batches []byte
 	Sparse  bool // some offsets have no record
+	// Compacted is set if Sparse has another cause than epoch markers, or the empty batches that replace them in a copy.
+	Compacted bool
 	// Converted is set if some of the batches were messages of format v0 or v1.
 	Converted bool
 }
@@ -202,6 +204,8 @@ func (p *Position) advance(records []byte) (_ Chunk, err error) {
 			chunk.Sparse = chunk.Sparse || h.BaseOffset > next.Offset || h.Count <= h.LastOffsetDelta
 			chunk.Batches = append(chunk.Batches, batch...)
 		}
+		lacksRecords := h.Count <= h.LastOffsetDelta && (h.LastOffsetDelta > 0 || h.HasProducer())
+		chunk.Compacted = chunk.Compacted || lacksRecords || h.BaseOffset > next.Offset
 		next = Position{h.EndOffset(), h.LeaderEpoch}
 	}
 	*p, chunk.End = next, next.Offset

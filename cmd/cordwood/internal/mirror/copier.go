@@ -44,6 +44,7 @@ type copier struct {
 	epoch     uint64
 	meter     *logcopy.Meter
 	importing *semaphore.Weighted // bytes
+	checking  *semaphore.Weighted // comparisons of tails
 	workers   sync.WaitGroup
 
 	mu        sync.Mutex
@@ -76,7 +77,8 @@ func (l *Link) Run(ctx context.Context, opt RunOptions) error {
 		opt.Log("warning: %s", w)
 	}
 	c := &copier{Link: l, opt: opt, epoch: epoch, meter: &logcopy.Meter{Rate: opt.Rate}, importing: semaphore.NewWeighted(importBytes),
-		topics: map[string]*topic{}, pinned: map[int32]int64{}, importedEnd: map[logcopy.Partition]int64{}}
+		checking: semaphore.NewWeighted(concurrentTails),
+		topics:   map[string]*topic{}, pinned: map[int32]int64{}, importedEnd: map[logcopy.Partition]int64{}}
 	ctx, cancel := context.WithCancel(ctx)
 	defer c.workers.Wait()
 	defer cancel()

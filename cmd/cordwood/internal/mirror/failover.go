@@ -23,6 +23,8 @@ type FailoverResult struct {
 	Problems      []string `json:"problems"`
 	// Partitions lists those that were behind, stopped or unreachable, or had an open transaction.
 	Partitions []FailedOverPartition `json:"partitions"`
+	// Warnings describe what this cluster has lost of its own copy.
+	Warnings []string `json:"warnings,omitempty"`
 }
 
 // FailedOverPartition describes a partition that may lack records.
@@ -49,7 +51,11 @@ func (l *Link) Failover(ctx context.Context, topics []string, dryRun bool) (*Fai
 		}
 	}
 	result := l.describeLoss(ctx, names)
-	if result.DryRun = dryRun; len(claimed) > 0 {
+	result.DryRun = dryRun
+	if err := step(ctx, func(ctx context.Context) error { return l.handleLocalLoss(ctx, result) }); err != nil {
+		result.warn("if this cluster has lost copied records, groups may be ahead of their logs: %v", err)
+	}
+	if len(claimed) > 0 {
 		err = l.Target.Promote(ctx, claimed)
 	}
 	return result, err

@@ -1,6 +1,7 @@
 package mirror
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -44,6 +45,7 @@ func (c *copier) dispatch(ctx context.Context) {
 			if node, _, known := c.Source.Leader(p.source); known {
 				assigned[node] = append(assigned[node], p)
 			} else if p.err == nil {
+				p.validIn = notValidated
 				p.fail("source", kerr.LeaderNotAvailable, time.Now())
 			}
 		}
@@ -140,7 +142,7 @@ func (c *copier) take(node int32, full bool) (w work) {
 	return w
 }
 
-// validate checks that the source still has what was copied, and releases the partitions.
+// validate checks that the source still has what was copied. It releases the partitions, or passes them to validateTail.
 func (c *copier) validate(ctx context.Context, partitions []*partition) {
 	if len(partitions) == 0 {
 		return
@@ -158,10 +160,13 @@ func (c *copier) validate(ctx context.Context, partitions []*partition) {
 	defer c.mu.Unlock()
 	for i, p := range partitions {
 		p.busy = false
-		if valid, err := stillValid(ends[i], starts[i], p.sentEnd); err != nil {
+		valid, err := stillValid(ends[i], starts[i], p.sentEnd)
+		if err := cmp.Or(err, starts[i].Err); err != nil {
 			p.fail("source", err, time.Now())
 		} else if valid {
-			p.validIn = ends[i].LeaderEpoch
+			p.busy = true
+			copied := tail{p.source, p.target, starts[i].Offset, p.end}
+			c.workers.Go(func() { c.validateTail(ctx, p, copied, ends[i].LeaderEpoch) })
 		} else {
 			p.haltDiverged()
 		}
@@ -203,6 +208,9 @@ func (c *copier) fetch(ctx context.Context, partitions []*partition, wait time.D
 		case f.Err != nil:
 			p.busy = false
 			p.fail("source", f.Err, now)
+			if !errors.Is(f.Err, logcopy.ErrThrottled) { // the source may return from a restore, even in the same leader epoch
+				p.validIn = notValidated
+			}
 		default:
 			chunk, ok := p.fetched(f, began, now)
 			if p.busy = ok; ok {

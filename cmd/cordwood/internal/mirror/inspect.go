@@ -16,7 +16,8 @@ type inspection struct {
 	ends       map[logcopy.Partition]int64 // of the target
 	sourceEnds map[logcopy.Partition]int64 // under the source's names, where they are known
 	deleted    map[logcopy.Partition]int64 // the source's log start offsets that are above the target's
-	offsets    []logcopy.GroupOffset       // of the source, under the local names
+	tails      []tail
+	offsets    []logcopy.GroupOffset // of the source, under the local names
 	blockers   []error
 	lasting    []error // the blockers that remain when all clients have left the source
 	warnings   []error
@@ -109,5 +110,6 @@ func (l *Link) inspectLogs(ctx context.Context, i *inspection, names []string) {
 			i.deleted[p] = sourceStarts[n].Offset
 		}
 		i.ends[p] = end
+		i.tails = append(i.tails, tail{source[n], p, sourceStarts[n].Offset, end})
 	}
 }

@@ -33,6 +33,7 @@ type topic struct {
 
 	missingSince time.Time // from the source
 	uncomparedAt time.Time // when it last may have missed a tombstone; zero once a comparison has begun. See stale.go
+	suspect      bool      // the next comparison is needed whatever the source's version and configs say
 	converted    bool      // from message format v0 or v1
 	compare      bool      // metadata.MirrorTopic.Compare
 }
@@ -40,8 +41,8 @@ type topic struct {
 // partition is the copier's view of a partition. copier.mu guards all but the first three fields.
 //
 // It passes through three steps: an empty import finds the target's log end offset (synced), the source confirms that the log up to
-// there is still its own (validIn), and then records flow. An error of the target returns it to the first, and a new source leader to
-// the second.
+// there is still its own (validIn), and then records flow. An error of the target returns it to the first, and a new source leader or
+// a failed fetch to the second.
 type partition struct {
 	topic          *topic
 	source, target logcopy.Partition
@@ -157,6 +158,9 @@ func (p *partition) fetched(f *logcopy.Fetched, began, now time.Time) (chunk log
 	hasGap := chunk.Sparse || chunk.From > p.end
 	if hasGap {
 		p.topic.uncomparedAt = later(p.topic.uncomparedAt, now)
+	}
+	if chunk.Compacted && !p.syncedAt.IsZero() { // the cleaner has overtaken it, under configs that the copier may never have seen
+		p.topic.requireComparison(now)
 	}
 	if hasGap && p.mayBeStale(now) && !p.topic.compare {
 		p.halt(metadata.StopStale, f.HighWatermark,

@@ -85,11 +85,15 @@ func (l *Link) promote(ctx context.Context, opt PromoteOptions) (*Promotion, err
 			return nil, &BlockedError{blockers}
 		}
 	}
+	unproven, err := l.checkTails(ctx, settled.tails)
+	if err != nil {
+		return nil, err
+	}
 	differing, err := l.checkCompacted(ctx, settled.names, opt.Meter)
 	if err != nil {
 		return nil, err
 	}
-	warnings = slices.Concat(warnings, differing, l.hiddenWarnings(ctx), l.reservedWarnings(ctx), settled.offsetWarnings())
+	warnings = slices.Concat(warnings, unproven, differing, l.hiddenWarnings(ctx), l.reservedWarnings(ctx), settled.offsetWarnings())
 	result := &Promotion{Topics: append([]string{}, settled.names...), DryRun: opt.DryRun, Groups: len(groupsOf(settled.offsets)),
 		Warnings: append([]string{}, slices.Concat(warnings, problemTexts(settled.warnings))...)}
 	if opt.DryRun || len(settled.names) == 0 {

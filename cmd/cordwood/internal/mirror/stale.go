@@ -112,10 +112,17 @@ func (l *Link) checkCompacted(ctx context.Context, names []string, meter *logcop
 	return warnings, nil
 }
 
+// requireComparison has the topic compared once it has caught up. It requires mu.
+func (t *topic) requireComparison(now time.Time) {
+	t.suspect = true
+	t.uncomparedAt = later(t.uncomparedAt, now)
+}
+
 // dueForComparison reports whether the topic may have missed a tombstone, and has caught up since. It requires mu.
 func (t *topic) dueForComparison() bool {
 	behind := func(p *partition) bool { return p.stop == nil && p.syncedAt.Before(t.uncomparedAt) }
-	return t.compacted && !t.uncomparedAt.IsZero() && time.Now().After(t.uncomparedAt) && !slices.ContainsFunc(t.partitions, behind)
+	affected := t.compacted || t.suspect
+	return affected && !t.uncomparedAt.IsZero() && time.Now().After(t.uncomparedAt) && !slices.ContainsFunc(t.partitions, behind)
 }
 
 // startComparison compares the topics that are due in the background, unless a comparison is running.
@@ -137,12 +144,17 @@ func (c *copier) startComparison(ctx context.Context) {
 	c.workers.Go(func() {
 		for name, t := range due {
 			results, err := c.compare(ctx, &link, name, t)
-			if err = errors.Join(err, c.haltDiffering(t, results)); err != nil && ctx.Err() == nil {
+			err = errors.Join(err, c.haltDiffering(t, results))
+			if err != nil && ctx.Err() == nil {
 				c.opt.Log("%s could not be compared with its source: %v", name, err)
-				c.mu.Lock()
-				t.uncomparedAt = time.Now().Add(comparisonRetry)
-				c.mu.Unlock()
 			}
+			c.mu.Lock()
+			if err != nil {
+				t.uncomparedAt = time.Now().Add(comparisonRetry)
+			} else if t.uncomparedAt.IsZero() {
+				t.suspect = false
+			}
+			c.mu.Unlock()
 		}
 		c.mu.Lock()
 		defer c.mu.Unlock()
@@ -150,13 +162,13 @@ func (c *copier) startComparison(ctx context.Context) {
 	})
 }
 
-// compare also covers a topic whose old messages the copier has seen, although the source may have none left.
+// compare also covers a suspect topic, and one whose old messages the copier has seen, although the source may have none left.
 func (c *copier) compare(ctx context.Context, link *Link, name string, t *topic) ([]*TopicComparison, error) {
 	c.mu.Lock()
-	converted := t.converted
+	required := t.converted || t.suspect
 	c.mu.Unlock()
 	meter := &logcopy.Meter{Rate: c.opt.Rate}
-	if converted {
+	if required {
 		return link.Verify(ctx, []string{name}, concurrentRequests, meter)
 	}
 	return link.compareCompacted(ctx, []string{name}, meter)
@@ -173,7 +185,7 @@ func (c *copier) haltDiffering(t *topic, results []*TopicComparison) (err error)
 				err = errors.New(compared.Detail)
 			case compared.Verdict == VerdictDifferent && p.acceptedBelow == 0:
 				p.halt(metadata.StopStale, compared.End+compared.Lag,
-					"the source has compacted a tombstone or transaction marker before it was copied: %s", compared.Detail)
+					"the source has compacted a tombstone or transaction marker before it was copied, or lost records: %s", compared.Detail)
 			}
 		}
 	}
