@@ -86,7 +86,7 @@ func TestVerifyMirrorUnderLoadAndAfterPromotion(t *testing.T) {
 	})
 	require.Equal(t, "plain\n", target.CLIf("mirror verify m -q -o name %s", from).RequireExit(20).Output())
 	target.CLIf("mirror verify m compacted %s", from).RequireExit(0)
-	e2e.SendBatch(t, source.ManualClient(), "compacted", 1, "stranded", "stranded")
+	e2e.SendBatch(t, source.ManualClient(), "compacted", 1, "stranded", "also stranded") // two keys, so that the cleaner keeps both
 	require.Regexp(t, `compacted +1 +different .* 2 +the source has records from offset 0 on`,
 		target.CLIf("mirror verify m compacted %s", from).RequireExit(20).Output())
 	target.CLIf("mirror verify m unknown %s", from).RequireExit(4)
