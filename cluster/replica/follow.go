@@ -47,6 +47,7 @@ func (p *Partition) nextPosition(leader int32, seq int64, maxBytes int32, mode f
 		Cleaned:            own.Cleaned,
 		Gone:               own.Gone,
 		ServesConsumers:    p.node.followerReads() && !p.fetch.unreadable,
+		DiskFull:           p.fetch.diskFull,
 		Stream:             p.fetch.stream,
 	}, true
 }
@@ -151,6 +152,7 @@ func (p *Partition) Answer(seq int64, a partition.FollowerResponse, batches []by
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
+	p.fetch.diskFull = errors.Is(err, record.ErrDirFull) && !errors.Is(err, record.ErrNoDescriptor)
 	p.fetch.retries++
 	if err == nil {
 		p.fetch.retries = 0

@@ -152,6 +152,7 @@ type fetchState struct {
 	sentLogStart int64 // log start in that request
 	acked        int64 // position sent with that request or later
 	retries      int
+	diskFull     bool // there was no space for the last response
 
 	follower *partition.Follower // nil unless follower reads are on and the leader has confirmed the log
 }

@@ -20,7 +20,7 @@ func (p *Partition) Follow(l *followerSession, fp *partition.FetchPartition, now
 	v, e := leader.OnFetch(partition.Fetch{
 		Replica: l.replica, BrokerEpoch: l.brokerEpoch, LeaderEpoch: fp.CurrentLeaderEpoch,
 		Offset: fp.FetchOffset, LastFetchedEpoch: fp.LastFetchedEpoch, AckOffset: fp.AckOffset, LogStart: fp.LogStartOffset, JoinPE: fp.JoinPE,
-		Cleaned: fp.Cleaned, Gone: fp.Gone, ServesConsumers: fp.ServesConsumers,
+		Cleaned: fp.Cleaned, Gone: fp.Gone, ServesConsumers: fp.ServesConsumers, DiskFull: fp.DiskFull,
 	}, p.node.brokers(), p.log, now)
 	p.apply(e)
 	p.publishSafePoint()

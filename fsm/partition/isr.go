@@ -105,15 +105,17 @@ func (l *Leader) desiredISR(brokers Brokers, f Facts, now time.Time) []int32 {
 	return want
 }
 
-// lagging reports whether an in-sync replica has been behind the log end for too long.
+// lagging reports whether an in-sync replica has been behind the log end for too long, or has no disk space to catch up.
 func (l *Leader) lagging(m *progress, f Facts, now time.Time) bool {
-	return l.positionOf(m.id, f) < f.EndOffset() && now.Sub(m.lastCaughtUp) > l.opt.LagMax
+	return l.positionOf(m.id, f) < f.EndOffset() && (m.diskFull || now.Sub(m.lastCaughtUp) > l.opt.LagMax)
 }
 
 // mayJoin reports whether a replica may be added to the ISR.
 func (l *Leader) mayJoin(m *progress, brokers Brokers, f Facts, now time.Time) bool {
 	switch {
 	case !l.mayJoinOnceCaughtUp(m, brokers):
+		return false
+	case m.diskFull && m.off < f.EndOffset():
 		return false
 	case l.rec.Rule == metadata.RuleQuorum && l.keepsTrailing(m, now):
 		return true

@@ -31,6 +31,7 @@ type Leader struct {
 type progress struct {
 	id              int32
 	servesConsumers bool  // as of its last fetch
+	diskFull        bool  // likewise
 	silent          bool  // a write was rejected for lack of its fetches, and it has not fetched since
 	brokerEpoch     int64 // of its last fetch; 0 if it has not fetched in this epoch
 	off             int64 // match offset, used for commits; off <= fetched
@@ -61,6 +62,7 @@ type Fetch struct {
 	Cleaned          int64 // how far the follower has compacted its log
 	Gone             int64 // below it the follower's log may lack tombstones
 	ServesConsumers  bool  // the follower offers to be a read replica
+	DiskFull         bool  // the follower had no space for the last response
 }
 
 // Verdict is the result of validating a follower's fetch: an error, a reset or a diverging epoch. The zero value allows reading.
@@ -306,6 +308,7 @@ func (l *Leader) updateProgress(m *progress, q Fetch, f Facts, now time.Time) {
 	m.lastFetch = now
 	m.cleaned = q.Cleaned
 	m.servesConsumers = q.ServesConsumers
+	m.diskFull = q.DiskFull
 	m.silent = false
 }
 

@@ -97,6 +97,7 @@ type FetchRequest struct {
 type FetchPartition struct {
 	ID                 record.PartitionID
 	ServesConsumers    bool // a follower's: it offers to be a read replica
+	DiskFull           bool // a follower's: it had no space for the last response
 	FetchOffset        int64
 	LastFetchedEpoch   int32 // epoch of the record before FetchOffset; -1 absent
 	CurrentLeaderEpoch int32 // -1 absent

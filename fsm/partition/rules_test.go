@@ -126,6 +126,26 @@ func TestISRShrinkCountsOnlyOnceRecorded(t *testing.T) { // S15
 	require.EqualValues(t, 2, o.HighWatermark())
 }
 
+func TestFullFollowerLeavesISRAtOnce(t *testing.T) {
+	fetchWithoutSpace := func(o *testLeader) Effects {
+		o.write(2)
+		v, e := o.OnFetch(Fetch{Replica: 3, BrokerEpoch: 13, LeaderEpoch: o.Epoch(), LastFetchedEpoch: EpochBefore(0, o.log), AckOffset: -1,
+			JoinPE: o.Record().Member(3).JoinPE, DiskFull: true}, o.b, o.log, o.now)
+		require.Equal(t, Verdict{}, v)
+		return e
+	}
+	o := lead(t, newMemLog(), record3(1, 2, 3))
+	fetchWithoutSpace(o)
+	e := o.Tick(o.b, o.log, o.now)
+	require.NotNil(t, e.Propose)
+	require.Equal(t, []metadata.BrokerEpoch{{ID: 1, Epoch: 11}, {ID: 2, Epoch: 12}}, e.Propose.ISR)
+
+	o = lead(t, newMemLog(), record3(1, 2))
+	require.Nil(t, fetchWithoutSpace(o).Propose)
+	_, e = o.fetch(3, 13, 2)
+	require.NotNil(t, e.Propose, "it returns once it has space")
+}
+
 func TestOnlyRecordsSettleProposals(t *testing.T) { // S47
 	o := lead(t, newMemLog(), record3(1, 2))
 	o.write(1)

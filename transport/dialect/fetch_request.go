@@ -67,6 +67,9 @@ func newFetchPartition(p *partition.FetchPartition, numbers *int64Fields) kmsg.F
 	if p.ServesConsumers {
 		q.UnknownTags.Set(TagReadReplica, numbers.next(1))
 	}
+	if p.DiskFull {
+		q.UnknownTags.Set(TagFollowerFull, numbers.next(1))
+	}
 	if p.Stream != 0 {
 		q.UnknownTags.Set(TagFetchStream, numbers.next(p.Stream))
 	}
@@ -145,6 +148,8 @@ func ReadFetchPartition(q *kmsg.FetchRequestTopicPartition) partition.FetchParti
 			p.JoinPE = int32(n)
 		case tag == TagReadReplica:
 			p.ServesConsumers = n == 1
+		case tag == TagFollowerFull:
+			p.DiskFull = n == 1
 		case tag == TagFetchStream:
 			p.Stream = max(n, 0)
 		}

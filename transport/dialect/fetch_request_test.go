@@ -17,7 +17,7 @@ func TestLeaderReadsFollowersFetch(t *testing.T) {
 		return partition.FetchPartition{ID: record.PartitionID{Topic: topic, Partition: n}, FetchOffset: 1 << 40, LastFetchedEpoch: -1,
 			CurrentLeaderEpoch: 7,
 			LogStartOffset:     3, AckOffset: 1 << 39, JoinPE: joinPE, MaxBytes: 1 << 20, Cleaned: int64(joinPE), Gone: int64(n),
-			ServesConsumers: n == 4}
+			ServesConsumers: n == 4, DiskFull: n != 4}
 	}
 	sent := partition.FetchRequest{
 		ReplicaID: 3, BrokerEpoch: 99, Sequence: 41, MaxWait: 500 * time.Millisecond, MinBytes: 1, MaxBytes: 1 << 24, SessionID: 5,

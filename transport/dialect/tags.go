@@ -12,6 +12,7 @@ const (
 	TagReadReplica   uint32 = 10005
 	TagFetchWindow   uint32 = 10006
 	TagFetchStream   uint32 = 10007
+	TagFollowerFull  uint32 = 10008
 
 	TagRegistration      uint32 = 10010
 	TagHeartbeat         uint32 = 10011
@@ -113,6 +114,7 @@ var fields = []privateField{
 		"int64 each; request: the stream's number, absent for a single response; response: the sequence number of the request that started " +
 			"the stream or sent the position, and the offset that the entry continues from"},
 
+	{TagFollowerFull, "Fetch", "request", "partition", "1 if the follower had no disk space for the last response, int64"},
 	{TagRegistration, "BrokerRegistration", "request", "",
 		"JSON: earlier incarnations, clean flag, raft address, directory id, metadata levels, roles, lowest producer id after a restore"},
 	{TagHeartbeat, "BrokerHeartbeat", "request", "",
