@@ -37,6 +37,7 @@ type Controller struct {
 
 	process         string             // identifies this process in probe responses
 	checkingRestore atomic.Bool        // the directory may be a stale copy, so this node does not vote yet
+	storedIndex     atomic.Uint64      // see probeResponse.StoredIndex
 	unconfirmedCopy atomic.Bool        // see UnconfirmedCopy
 	rollbackLogged  sync.Once          // a rollback of the directory is logged once
 	localBans       map[string]banKind // from a recovery, by directory id; set before the raft port opens
@@ -258,6 +259,7 @@ func (c *Controller) self() probeResponse {
 		ClusterID: c.clusterID(), HasState: c.hasState.Load(), GossipAddress: c.opt.GossipAddress, RaftAddress: c.opt.RaftAdvertise,
 		Join: c.opt.Join, MaxLevel: metadata.LatestLevel, Process: c.process, Age: c.opt.Directory.Age(),
 		CheckingRestore: c.checkingRestore.Load(),
+		StoredIndex:     c.storedIndex.Load(),
 		Original:        !c.unconfirmedCopy.Load(),
 		Clean:           c.opt.Directory.Clean(), Bans: c.unreplicatedBans(), Roles: c.opt.Roles,
 	}

@@ -55,6 +55,7 @@ type probeResponse struct {
 	Process         string         `json:"process,omitempty"` // random id, new at every start
 	Age             int64          `json:"age,omitempty"`     // of the data directory
 	CheckingRestore bool           `json:"doubted,omitempty"` // the directory may be a stale copy; raft is not running yet
+	StoredIndex     uint64         `json:"stored,omitempty"`  // last index of raft's log when the process started
 	Clean           bool           `json:"clean,omitempty"`   // the previous shutdown was clean
 	Leader          raft.ServerID  `json:"leader,omitempty"`  // that the node follows; itself if it leads
 	Voters          int            `json:"voters,omitempty"`  // in raft's configuration

@@ -46,6 +46,7 @@ func Forget(dataDir string) error {
 // checkRestore blocks until this node may vote with its stored raft state. It runs before raft starts, and probes all reachable peers
 // for the latest state they have seen of this node. If none is newer than the disk, it returns immediately.
 func (c *Controller) checkRestore(ctx context.Context, s *stream, f restoreState) error {
+	c.storedIndex.Store(f.LastIndex)
 	c.checkingRestore.Store(true)
 	defer c.checkingRestore.Store(false)
 	defer s.withoutRaft.Store(false)
@@ -59,14 +60,12 @@ func (c *Controller) checkRestore(ctx context.Context, s *stream, f restoreState
 			return err
 		}
 		step, why := decideRestore(f)
-		if step != restoreWait {
+		if step != restoreWait && step != restoreYield {
 			c.unconfirmedCopy.Store(f.Copied && !f.countConfirmations().original)
 			return c.applyRestoreAction(step, why)
 		}
 		s.withoutRaft.Store(true)
-		why = fmt.Sprintf("the data directory is not as this node left it (%s): waiting for the other nodes. If they are permanently lost, "+
-			"or were all restored, run `cordwood node adopt --data %s`: what was acknowledged after the copy was made may be lost",
-			why, c.opt.DataDir)
+		why = c.explainRestoreWait(step, why)
 		if why != logged {
 			c.log.Error(why)
 			c.opt.OnDoubt(why)
@@ -76,6 +75,15 @@ func (c *Controller) checkRestore(ctx context.Context, s *stream, f restoreState
 			return ctx.Err()
 		}
 	}
+}
+
+func (c *Controller) explainRestoreWait(step restoreAction, why string) string {
+	if step == restoreYield {
+		return fmt.Sprintf("the data directory is adopted, but %s: waiting for them. Adopt theirs too, or stop them to go on without it", why)
+	}
+	return fmt.Sprintf("the data directory is not as this node left it (%s): waiting for the other nodes. If they are permanently lost, "+
+		"or were all restored, run `cordwood node adopt --data %s`: what was acknowledged after the copy was made may be lost",
+		why, c.opt.DataDir)
 }
 
 // UnconfirmedCopy reports whether this node runs on a copied directory that only other copies have confirmed. They have lost nothing, but

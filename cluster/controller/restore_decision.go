@@ -38,6 +38,7 @@ const (
 	restoreRefuse                        // another process uses the original, or a recovery has banned it
 	restoreWait                          // probe again: voting now could lose committed entries
 	restoreRetired                       // it was decommissioned
+	restoreYield                         // adopted, but probe again: see awaitedVoters
 )
 
 // restoreState is the input of decideRestore.
@@ -108,6 +109,8 @@ func decideRestore(f restoreState) (restoreAction, string) {
 		return restoreNone, ""
 	case !rolledBack && f.Clean && confirmedByAll:
 		return restoreNone, reason + ", and as new as all other voters know"
+	case f.Adopt && activeLeader == "" && f.awaitedVoters() != nil:
+		return restoreYield, fmt.Sprintf("nodes %v have metadata that is at least as new", f.awaitedVoters())
 	case f.Adopt:
 		return restoreDistrust, reason + ", and an operator has adopted it"
 	case !rolledBack && v.others == 0 && f.Alone:
@@ -119,6 +122,37 @@ func decideRestore(f restoreState) (restoreAction, string) {
 		return restoreRejoin, reason + ", and " + activeLeader
 	}
 	return restoreWait, reason
+}
+
+// awaitedVoters returns the nodes that an adopted directory lets go first. Otherwise a majority of older backups could elect a controller,
+// and discard the topics that only the newest has. Voters start in the order of their logs' lengths, and only a bare majority does before
+// there is a leader. That election needs the vote of the first, which it gives to no older log. A voter that is down delays nobody.
+func (f *restoreState) awaitedVoters() []int32 {
+	var ahead []int32
+	var waiting, anyNewer bool
+	voters := 0
+	for _, s := range f.Voters {
+		if s.Suffrage != raft.Voter {
+			continue
+		}
+		voters++
+		i := slices.IndexFunc(f.Responses, func(a probeResponse) bool { return a.serverID() == s.ID })
+		if i < 0 || s.ID == f.Self.serverID() {
+			continue
+		}
+		a := &f.Responses[i]
+		index := max(a.StoredIndex, a.AppliedIndex)
+		newer := index > f.LastIndex
+		if newer || index == f.LastIndex && a.NodeID < f.Self.NodeID {
+			ahead = append(ahead, a.NodeID)
+			waiting = waiting || a.CheckingRestore
+		}
+		anyNewer = anyNewer || newer
+	}
+	if anyNewer && (waiting || len(ahead) > voters/2) {
+		return ahead
+	}
+	return nil
 }
 
 // ban returns the ban that any peer reports for this directory.

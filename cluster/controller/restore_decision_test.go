@@ -110,3 +110,31 @@ func TestDetectsRestoredDirectory(t *testing.T) {
 		require.Equal(t, c.want, step, "%s: %s", name, why)
 	}
 }
+
+func TestAdoptedDirectoryYieldsToNewerMetadata(t *testing.T) {
+	runs := func(id int32, index uint64) probeResponse {
+		return probeResponse{NodeID: id, DirectoryID: "d", StoredIndex: index}
+	}
+	waits := func(id int32, index uint64) probeResponse {
+		a := runs(id, index)
+		a.CheckingRestore = true
+		return a
+	}
+	leader := runs(1, 12)
+	leader.Leader = leader.serverID()
+	voters := []raft.Server{{ID: serverID(1, "d")}, {ID: serverID(2, "d")}, {ID: serverID(3, "d")}}
+	for name, c := range map[string]struct {
+		said []probeResponse
+		want restoreAction
+	}{
+		"the others are down":          {nil, restoreDistrust},
+		"none is newer":                {[]probeResponse{waits(1, 10), waits(3, 9)}, restoreDistrust},
+		"a newer one is not adopted":   {[]probeResponse{runs(1, 9), waits(3, 11)}, restoreYield},
+		"the newest needs this vote":   {[]probeResponse{runs(1, 12), waits(3, 10)}, restoreDistrust},
+		"an equal one gives that vote": {[]probeResponse{runs(1, 10), runs(3, 12)}, restoreYield},
+		"the newer ones have a leader": {[]probeResponse{leader, runs(3, 11)}, restoreDistrust},
+	} {
+		got, why := decideRestore(restoreState{Self: runs(2, 10), Copied: true, Adopt: true, LastIndex: 10, Voters: voters, Responses: c.said})
+		require.Equal(t, c.want, got, "%s: %s", name, why)
+	}
+}
