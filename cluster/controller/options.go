@@ -93,6 +93,8 @@ type Options struct {
 	// FreeReserve frees reserved disk space when raft's store finds none. It returns true if the write should be tried
 	// again. nil: nothing is reserved.
 	FreeReserve func() bool
+	// Headroom is the disk space in bytes that stays allocated for the growth of raft's store; 0 for none.
+	Headroom int64
 
 	Registerer prometheus.Registerer // nil: no metrics are registered
 	Logger     *slog.Logger          // nil: discards

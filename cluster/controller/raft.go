@@ -66,6 +66,7 @@ func openStore(opt *Options, onFatal func(error)) (n *node, hasState bool, err e
 	}
 	n = &node{id: serverID(opt.NodeID, opt.DirectoryID), bolt: bolt, snapshots: snapshots, leading: make(chan bool, 64)}
 	n.store = raftstore.New(bolt, onFatal, opt.FreeReserve)
+	n.store.KeepHeadroom(path, opt.Headroom, opt.Logger)
 	hasState, err = raft.HasExistingState(n.store, n.store, snapshots)
 	if err != nil {
 		return nil, false, errors.Join(withResetAdvice(fmt.Errorf("read %s: %w", path, err)), bolt.Close())

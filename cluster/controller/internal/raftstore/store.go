@@ -30,6 +30,9 @@ type Store struct {
 
 	failed atomic.Pointer[error]
 
+	headroom    headroom
+	coveredSize atomic.Int64 // the file's size when the headroom was last extended
+
 	mu      sync.Mutex          // guards writing
 	writing map[int64]time.Time // writes in flight by number, with their start
 	next    int64
@@ -53,6 +56,9 @@ func (s *Store) write(what string, f func() error) error {
 	// ENOSPC is safe to retry: bbolt has rolled back the transaction, and nothing was acknowledged.
 	if err != nil && noSpace(err) && s.freeReserve != nil && s.freeReserve() {
 		err = f()
+	}
+	if err == nil {
+		s.extendHeadroom()
 	}
 	s.mu.Lock()
 	delete(s.writing, n)
