@@ -84,7 +84,7 @@ func (l *Log) appendOne(cfg *LogConfig, batch []byte, h *record.Header, epoch in
 	if err := l.prepare(cfg, h); err != nil {
 		return AppendInfo{}, err
 	}
-	if err := l.write(batch[:h.Size()]); err != nil {
+	if err := l.write(batch[:h.Size()], h.EndOffset()); err != nil {
 		return AppendInfo{}, err
 	}
 	if err := l.publishBatch(h, batch); err != nil {
@@ -170,7 +170,7 @@ func (l *Log) appendChunk(cfg *LogConfig, batches []byte, maxEpoch int32) (n int
 		end = next.EndOffset()
 		n += int(next.Size())
 	}
-	if err := l.write(batches[:n]); err != nil {
+	if err := l.write(batches[:n], end); err != nil {
 		return 0, err
 	}
 	for at := 0; at < n; {
@@ -260,13 +260,16 @@ func (l *Log) mustRoll(cfg *LogConfig, h *record.Header, size, base int64) bool 
 	return l.dir.now().Sub(l.firstAppendAt).Milliseconds() > cfg.SegmentMS
 }
 
-// write appends b to the active segment. It truncates a partial write, and takes the directory offline if that fails
-// too.
-func (l *Log) write(b []byte) error {
+// write appends b to the active segment, and records the new end offset. It truncates a partial write, and takes the directory
+// offline if that fails too.
+func (l *Log) write(b []byte, end int64) error {
 	v := l.view.Load()
 	f := v.active().active.f
 	began := l.dir.now()
 	_, err := f.WriteAt(b, v.size)
+	if err == nil {
+		err = l.dir.ends.set(l.id, end)
+	}
 	if err == nil {
 		l.markAppend(v.end, began)
 		l.dir.opt.OnWrite(l.dir.now().Sub(began))

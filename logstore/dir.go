@@ -70,6 +70,8 @@ type DirOptions struct {
 	NodeID int32
 	// BootID identifies the current boot of the machine; empty if it cannot be read.
 	BootID string
+	// RecordEnds lets recovery from a process crash detect the loss of even the newest batch. It costs a small write per append.
+	RecordEnds bool
 	// Reserve is the size in bytes of a file that is deleted when the disk is full, to free space for the metadata log; 0 for none.
 	Reserve int64
 	// DiskStop is the free space in bytes below which clients' appends are rejected; 0 for no limit.
@@ -132,6 +134,7 @@ type Dir struct {
 	lost    map[string]bool // missing or corrupt files, rebuilt by Registered or the next checkpoint
 	kafka   kafkaCheckpoints
 
+	ends     *endTable // nil without RecordEnds
 	marks    markTable
 	state    diskState
 	schedule schedule
@@ -215,6 +218,7 @@ func OpenDir(fsys vfs.FS, dir string, opt DirOptions) (*Dir, error) {
 	}
 	d.lock = lock
 	if err := d.load(); err != nil {
+		_ = d.ends.close() // the first error counts
 		lock.Close()
 		return nil, fmt.Errorf("log directory %s: %w", dir, err)
 	}
@@ -323,7 +327,7 @@ func (d *Dir) Registered() error {
 		return err
 	}
 	d.stored.Incarnations, d.stored.Settled = s.Incarnations, true
-	return nil
+	return d.handleError(d.restoreReserve())
 }
 
 // Inspection is the content of a log directory.

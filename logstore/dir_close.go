@@ -155,5 +155,5 @@ func (d *Dir) Close() error {
 		l.closeFiles()
 	}
 	d.handles.close()
-	return d.lock.Close()
+	return errors.Join(d.ends.close(), d.lock.Close())
 }

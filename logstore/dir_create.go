@@ -83,6 +83,9 @@ func (l *Log) createFiles() error {
 	if err := d.removeIncomplete(l.path); err != nil {
 		return err
 	}
+	if err := d.ends.set(l.id, 0); err != nil { // that of an earlier replica
+		return d.handleError(err)
+	}
 	if err := d.fs.MkdirAll(l.path); err != nil {
 		return d.handleError(err)
 	}

@@ -42,6 +42,11 @@ func (d *Dir) load() error {
 	if !old.Clean && (d.lost[hostedFile] || d.lost[checkpointFile]) {
 		d.Distrust() // only after a clean shutdown does session.json show that the logs are complete
 	}
+	if d.opt.RecordEnds {
+		if err := d.withReserve(func() error { return d.loadEnds(old) }); err != nil {
+			return err
+		}
+	}
 	if err := d.withReserve(func() error { return d.writeSession(d.stored) }); err != nil {
 		return err
 	}
@@ -49,7 +54,13 @@ func (d *Dir) load() error {
 	if err := d.removeLeftovers(); err != nil {
 		return err
 	}
-	return d.makeReserve()
+	if err := d.makeReserve(); err != nil {
+		return err
+	}
+	if old.Settled {
+		d.lendReserve()
+	}
+	return nil
 }
 
 // reportLost records and logs that a file is missing or corrupt.
@@ -221,6 +232,11 @@ func (d *Dir) loadHosted(old session) error {
 // writeRequiredFiles writes those of requiredFiles that are lost or were never written. A new checkpoint is empty. The caller holds
 // filesMu.
 func (d *Dir) writeRequiredFiles() error {
+	if d.lost[endsFile] {
+		if err := d.ends.storeCount(); err != nil {
+			return err
+		}
+	}
 	if d.hostedSize == 0 {
 		if err := d.rewriteHosted(nil); err != nil {
 			return err

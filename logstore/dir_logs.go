@@ -222,6 +222,7 @@ func (d *Dir) Unhost(id record.PartitionID) { d.forget(id) }
 // forget removes a partition from memory; the next Tick, Checkpoint or close updates the file of hosted entries. A stale entry is
 // harmless, because the metadata shows that its topic was deleted.
 func (d *Dir) forget(id record.PartitionID) {
+	_ = d.handleError(d.ends.set(id, 0)) // it only frees the slot; a new replica does so again
 	d.filesMu.Lock()
 	defer d.filesMu.Unlock()
 	d.mu.Lock()
@@ -279,11 +280,13 @@ func (d *Dir) logTaskError(l *Log, err error) {
 	}
 }
 
+// removeDue deletes the files whose delay is over. A full disk does not wait for that.
 func (d *Dir) removeDue(now time.Time) {
+	_, _, _, full := d.State()
 	var due []string
 	d.mu.Lock()
 	d.removals = slices.DeleteFunc(d.removals, func(r removal) bool {
-		expired := !r.due.After(now)
+		expired := full || !r.due.After(now)
 		if expired {
 			due = append(due, r.name)
 		}

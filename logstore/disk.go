@@ -20,6 +20,7 @@ type diskState struct {
 	total   atomic.Int64
 	// internalStop is the free space below which internal topics are rejected too. It is set when the disk becomes low.
 	internalStop atomic.Int64
+	reserveLent  atomic.Bool // see lendReserve
 }
 
 // usageInterval is how often Tick reads the disk's usage. fullMargin is how much must be free, beside the reserve,
@@ -132,6 +133,23 @@ func (d *Dir) withReserve(write func() error) error {
 	return write()
 }
 
+// lendReserve frees the reserve until Registered if little else is free. Recovery writes indexes and snapshots, and a node that cannot
+// start cannot delete records either.
+func (d *Dir) lendReserve() {
+	if free, _, err := d.fs.Usage(d.path); err == nil && free < d.opt.Reserve {
+		d.state.reserveLent.Store(true)
+		d.freeReserve()
+	}
+}
+
+// restoreReserve ends lendReserve. The caller holds filesMu.
+func (d *Dir) restoreReserve() error {
+	if !d.state.reserveLent.Swap(false) || d.state.full.Load() { // checkUsage restores that of a full disk
+		return nil
+	}
+	return d.makeReserve()
+}
+
 // freeReserve frees space for the metadata log.
 func (d *Dir) freeReserve() {
 	if err := d.fs.Remove(d.file(reserveFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
@@ -204,7 +222,7 @@ func (d *Dir) checkUsage(now time.Time) {
 	case changed:
 		d.logger.Info("enough free disk space again: accepting produce requests", "dir", d.path, "free", free, "minimum", d.opt.DiskStop)
 	}
-	if !d.state.full.Load() || free < d.opt.Reserve+fullMargin {
+	if !d.state.full.Load() || d.state.reserveLent.Load() || free < d.opt.Reserve+fullMargin {
 		return
 	}
 	if err := d.makeReserve(); err != nil {

@@ -23,6 +23,7 @@ const (
 	adoptFile       = "adopt.json"
 	recoveredFile   = "cordwood-recovered" // empty; exists from `cordwood cluster recover` to the next complete start
 	reserveFile     = "cordwood-reserve"
+	endsFile        = "cordwood-ends"
 	checkpointFile  = "cordwood-checkpoint"
 	flushedFile     = "recovery-point-offset-checkpoint"
 	hwFile          = "replication-offset-checkpoint"

@@ -179,8 +179,12 @@ func (l *Log) openDamage(f *Found) (suspects []int64, err error) {
 	return append(suspects, f.suspects...), err
 }
 
-// lowerRecoveredCheckpoint durably lowers the checkpointed offsets to the recovered log, whose high watermark is hw.
+// lowerRecoveredCheckpoint durably lowers the checkpointed offsets to the recovered log, whose high watermark is hw. It also records
+// its end.
 func (l *Log) lowerRecoveredCheckpoint(f *Found, plan RecoveryPlan, hw int64) error {
+	if err := l.dir.ends.set(l.id, f.end); err != nil {
+		return l.dir.handleError(err)
+	}
 	if plan.Cut || f.end < f.checkpoint.flushed || f.end < f.checkpoint.hw || hw < f.checkpoint.hw || f.stateLost != "" {
 		// The loss has been accounted for and must not be detected again after another crash.
 		s := f.state

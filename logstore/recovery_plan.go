@@ -88,6 +88,9 @@ func (f *Found) damaged(class RestartClass, disk bool) (bool, string) {
 		if f.end < f.checkpoint.hw {
 			return true, fmt.Sprintf("log ends at %d, below its high watermark %d", f.end, f.checkpoint.hw)
 		}
+		if written := f.dir.ends.get(f.ID); max(f.end, f.state.start) < written {
+			return true, fmt.Sprintf("log ends at %d, but was written up to %d", f.end, written)
+		}
 	case LossyPower:
 		if f.kind == corruptGap || f.kind != corruptNone && f.stopSegment < len(f.segs)-1 {
 			return true, f.detail + ", and segments follow"

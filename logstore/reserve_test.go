@@ -1,6 +1,7 @@
 package logstore
 
 import (
+	"io/fs"
 	"path"
 	"syscall"
 	"testing"
@@ -67,4 +68,34 @@ func TestOpensFullDiskWithItsReserve(t *testing.T) {
 
 	_, err = OpenDir(&filledUp{FS: mem}, "/other", opt)
 	require.ErrorIs(t, err, syscall.ENOSPC, "a directory that has no reserve yet does not open")
+}
+
+// The disk has room for session.json, so only the recovery of the logs would find it full.
+func TestLendsReserveToRecovery(t *testing.T) {
+	const capacity, reserve = 1 << 20, 1 << 16
+	n := newEndsNode(t)
+	n.opt.Reserve = reserve
+	n.recover(ProcessCrash)
+	n.mem.SetCapacity(capacity)
+	free, _, err := n.mem.Usage("/data")
+	require.NoError(t, err)
+	n.mem.SetCapacity(capacity - free + 2048)
+	n.restart()
+	free, _, _, _ = n.dir.State()
+	require.Greater(t, free, int64(reserve))
+	n.recover(ProcessCrash)
+	require.True(t, n.dir.FreeReserve(), "it is back")
+}
+
+func TestFullDiskDeletesWithoutDelay(t *testing.T) {
+	n := newEndsNode(t)
+	require.NoError(t, n.dir.Delete(n.log))
+	name := n.dir.removals[0].name
+	n.dir.removeDue(n.dir.now())
+	_, err := n.mem.Stat(name)
+	require.NoError(t, err)
+	n.dir.FreeReserve()
+	n.dir.removeDue(n.dir.now())
+	_, err = n.mem.Stat(name)
+	require.ErrorIs(t, err, fs.ErrNotExist)
 }

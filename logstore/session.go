@@ -43,6 +43,8 @@ type session struct {
 	ClusterID string `json:"clusterId,omitempty"`
 	// Settled is set once a process has registered and opened its logs. From then on requiredFiles must exist.
 	Settled bool `json:"settled,omitempty"`
+	// Ends is set if the newest incarnation maintains endsFile.
+	Ends bool `json:"ends,omitempty"`
 }
 
 type incarnation struct {

@@ -124,6 +124,9 @@ func (l *Log) truncationPoint(v *view, end int64) (i int, pos, at int64, err err
 // lowerCheckpoint durably caps the checkpointed offsets at end before data above it is removed, so that a crash in between does not
 // look like damage. The caller holds maintenanceMu.
 func (l *Log) lowerCheckpoint(end int64) error {
+	if err := l.lowerRecordedEnd(end); err != nil {
+		return err
+	}
 	if l.flushed.Load() > end {
 		l.flushed.Store(end)
 	}
@@ -141,6 +144,11 @@ func (l *Log) lowerCheckpoint(end int64) error {
 	s.generation++
 	s.hw, s.flushed = min(s.hw, end), min(s.flushed, end)
 	return l.writeState(s)
+}
+
+// lowerRecordedEnd must precede the removal of the records from end on. The caller holds mu, or the log is not open yet.
+func (l *Log) lowerRecordedEnd(end int64) error {
+	return l.dir.handleError(l.dir.ends.lower(l.id, end))
 }
 
 // durableState returns the log's state with the high watermark and recovery point that a restart now would assume. The caller holds
@@ -346,6 +354,9 @@ func (l *Log) resetTo(start int64, startEpoch int32) error {
 // reset is Reset with maintenanceMu and mu held.
 func (l *Log) reset(start int64, startEpoch int32) error {
 	defer l.dir.schedule.add(l, time.Time{})
+	if err := l.lowerRecordedEnd(start); err != nil {
+		return err
+	}
 	s := l.durableState()
 	s.generation++
 	if l.config.Load().Tiered && l.EndOffset() > start {

@@ -175,7 +175,7 @@ func (b *Broker) openDir(ctx context.Context) error {
 		RetentionInterval: b.cfg.Storage.RetentionCheckInterval.Std(), Logger: b.log.With("component", "log"),
 		OnOffline: b.directoryOffline, OnDamage: b.damaged, OnWrite: b.observeDisk,
 		OnSync: func(took time.Duration) { b.fsync.Observe(took.Seconds()); b.observeDisk(took) },
-		Clock:  b.clock,
+		Clock:  b.clock, RecordEnds: true,
 	})
 	if err != nil {
 		return dirError(b.fs, b.cfg.Node.DataDir, err)
@@ -315,6 +315,7 @@ func (b *Broker) openController() error {
 		Unclean:      b.allowsUncleanElection,
 		InternalRule: metadata.CommitRule(b.cfg.Topics.InternalCommitRule),
 		Publish:      b.published, OnFatal: b.controllerFailed, FreeReserve: b.dir.FreeReserve, DiskUsage: b.diskUsage,
+		Headroom:  b.cfg.Storage.ReserveFile.Int64() / 8,
 		Directory: b.dir, OnDoubt: func(reason string) { b.startupBlocker.Store(&reason) },
 		Registerer: b.registry, Logger: b.log.With("component", "controller"),
 	})
