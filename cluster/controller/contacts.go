@@ -1,12 +1,16 @@
 package controller
 
 import (
+	"errors"
 	"slices"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/hashicorp/raft"
 )
+
+var errMuted = errors.New("raft is stuck on this node")
 
 // contactTracker is a raft transport that records when each follower last acknowledged this node as leader. It embeds the concrete
 // transport because raft checks for optional interfaces, such as pre-vote.
@@ -16,6 +20,7 @@ type contactTracker struct {
 	config raft.NetworkTransportConfig
 
 	handling sync.RWMutex // read-locked by each incoming heartbeat; see awaitHeartbeats
+	muted    atomic.Bool  // send neither entries nor heartbeats; see Controller.watchdog
 
 	mu   sync.Mutex
 	term uint64                      // latest term in which this node was leader
@@ -50,6 +55,9 @@ func (c *contactTracker) awaitHeartbeats() {
 func (c *contactTracker) AppendEntries(id raft.ServerID, to raft.ServerAddress, req *raft.AppendEntriesRequest,
 	resp *raft.AppendEntriesResponse,
 ) error {
+	if c.muted.Load() {
+		return errMuted
+	}
 	sent := time.Now()
 	err := c.NetworkTransport.AppendEntries(id, to, req, resp)
 	if err == nil && resp.Term == req.Term { // else the server knows another leader

@@ -149,13 +149,20 @@ func (c *Controller) watchLeadership() {
 
 // watchdog stops the process when raft's store or the state machine hangs, or when a transfer of leadership does not end.
 // Raft would stay leader forever, since another goroutine sends its heartbeats, and the controller would do nothing.
+//
+// Stopping is not enough, because a shutdown waits for the same disk, and so does a leadership transfer. So the watchdog also mutes
+// the heartbeats, and the other voters elect a leader as after a network failure. For a write it does so at half the limit: an election
+// costs little, and the node carries on as a follower if the write returns in time.
 func (c *Controller) watchdog() {
 	tick := time.NewTicker(time.Second)
 	defer tick.Stop()
 	for {
 		select {
 		case now := <-tick.C:
-			if err := c.stuck(now); err != nil {
+			err := c.stuck(now)
+			writeHangs := c.node.store.Stalled(now) > c.opt.StallLimit/2
+			c.node.contacts.muted.Store(err != nil || writeHangs)
+			if err != nil {
 				c.die(err)
 				return
 			}
