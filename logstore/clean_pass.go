@@ -26,7 +26,7 @@ type pass struct {
 	upto      int64  // exclusive: batches from here on stay as they are
 	newest    *offsetMap
 	aborted   map[int64][]AbortedTxn // by producer
-	lastBatch map[int64]int64        // by producer: last offset of its last committed batch; -1 retains all its batches
+	retryFrom map[int64]int64        // by producer: last offset of the oldest batch that it may retry; -1 retains all its batches
 
 	reader                 record.RecordReader
 	keys                   []recordKey // see hashKeys
@@ -125,7 +125,7 @@ func (p *pass) group(segs []*segment) int {
 	return n
 }
 
-// readTransactions collects the aborted transactions and each producer's last committed batch.
+// readTransactions collects the aborted transactions and the batches that each producer may retry.
 func (p *pass) readTransactions(v *view) error {
 	txns, err := p.l.abortedIn(v, v.start, math.MaxInt64)
 	if err != nil {
@@ -135,20 +135,18 @@ func (p *pass) readTransactions(v *view) error {
 	for _, t := range txns {
 		p.aborted[t.ProducerID] = append(p.aborted[t.ProducerID], t)
 	}
-	p.lastBatch = map[int64]int64{}
+	p.retryFrom = map[int64]int64{}
 	p.l.mu.Lock()
 	defer p.l.mu.Unlock()
 	for id, x := range p.l.producers.byID {
 		if len(x.batches) == 0 {
 			continue // its epoch has no sequence yet
 		}
-		last := int64(-1)
-		for _, b := range x.batches {
-			if b.lastOffset < p.hw {
-				last = b.lastOffset
-			}
+		oldest := x.batches[0].lastOffset
+		if oldest >= p.hw {
+			oldest = -1 // a truncation would make an unknown, earlier batch its last
 		}
-		p.lastBatch[id] = last
+		p.retryFrom[id] = oldest
 	}
 	return nil
 }
@@ -358,7 +356,7 @@ func (p *pass) cleanData(h *record.Header, b []byte) error {
 			}
 		}
 	}
-	if kept == 0 && !p.isProducersLast(h) {
+	if kept == 0 && !p.mayBeRetried(h) {
 		return p.out.remove(h)
 	}
 	if kept < int(h.Count) {
@@ -378,10 +376,11 @@ func (p *pass) warnUndecodable(h *record.Header, err error) {
 	}
 }
 
-// isProducersLast reports whether a batch holds the last committed sequence of its producer.
-func (p *pass) isProducersLast(h *record.Header) bool {
-	last, known := p.lastBatch[h.ProducerID]
-	return h.HasProducer() && known && (last < 0 || last == h.LastOffset())
+// mayBeRetried reports whether a batch is among the last of its producer. A replica that copies the compacted log needs their headers to
+// detect duplicates.
+func (p *pass) mayBeRetried(h *record.Header) bool {
+	oldest, known := p.retryFrom[h.ProducerID]
+	return h.HasProducer() && known && h.LastOffset() >= oldest
 }
 
 // rewriteBatch writes the reader's current batch with the given changes.

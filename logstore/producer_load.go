@@ -278,8 +278,21 @@ func (l *Log) removeSnapshots(which func(offset int64) bool) error {
 	return nil
 }
 
+// syncFirstSnapshot makes the snapshot of the first segment durable, before the batches from which it could be rebuilt are deleted.
+// The caller holds maintenanceMu.
+func (l *Log) syncFirstSnapshot() error {
+	err := l.syncNamed(segmentPath(l.path, l.view.Load().segs[0].base, snapshotSuffix))
+	if errors.Is(err, fs.ErrNotExist) { // compaction removes some, and a damaged log writes none
+		return nil
+	}
+	if err == nil {
+		err = syncDir(l.dir.fs, l.path)
+	}
+	return l.dir.handleError(err)
+}
+
 // pruneSnapshots writes the state as of end. Of the older snapshots it keeps those at a segment's base: a truncation reloads from
-// them.
+// them. That of the first segment is all that is left of the producers of deleted batches.
 func (l *Log) pruneSnapshots(segs []*segment, start, end int64) error {
 	if end > start || len(l.producers.byID) > 0 {
 		if err := l.writeSnapshot(end); err != nil {
@@ -288,7 +301,7 @@ func (l *Log) pruneSnapshots(segs []*segment, start, end int64) error {
 	}
 	bases := map[int64]bool{end: true}
 	for _, s := range segs {
-		bases[s.base] = s.base > start || l.keepsSnapshot(s.base)
+		bases[s.base] = s.base > 0 || l.keepsSnapshot(s.base)
 	}
 	return l.removeSnapshots(func(o int64) bool { return !bases[o] })
 }

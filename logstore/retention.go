@@ -40,11 +40,15 @@ func (l *Log) raiseStart(start int64) error {
 	}
 	l.markChanged()
 	removed, err := l.dropBelow(start)
+	hasProducers := len(l.producers.byID) > 0
 	l.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	return l.discard(removed)
+	if hasProducers && len(removed) > 0 {
+		err = l.syncFirstSnapshot()
+	}
+	return errors.Join(err, l.discard(removed)) // they have left the view, so nothing else would delete them
 }
 
 // dropBelow removes segments that end at or below start from the view. A log of which nothing is left gets a new, empty

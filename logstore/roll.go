@@ -89,11 +89,7 @@ func (l *Log) writeSnapshot(offset int64) error {
 		return nil //nolint:nilerr // recovery replays from an older snapshot
 	}
 	name := segmentPath(l.path, offset, snapshotSuffix)
-	encode := encodeSnapshot
-	if l.config.Load().Tiered {
-		encode = encodeFullSnapshot
-	}
-	return l.dir.handleError(replaceFile(l.dir.fs, name, encode(&l.producers), l.keepsSnapshot(offset)))
+	return l.dir.handleError(replaceFile(l.dir.fs, name, encodeFullSnapshot(&l.producers), l.keepsSnapshot(offset)))
 }
 
 // reindex rebuilds a segment's index files from its batches. Readers call it when an index does not match. Concurrent callers

@@ -16,8 +16,8 @@ import (
 // that follows, a count, 46 bytes per producer. Only the newest batch of each producer is kept. After Kafka's format comes each
 // producer's local append time, in the same order: int64, milliseconds.
 //
-// Tiered logs write version 2, which adds each producer's earlier batches. A replica that restarts at the remote end has nothing else
-// by which to recognize their retries, and a client whose retry is rejected sends the records again under a new epoch.
+// Logs write version 2, which adds each producer's earlier batches. A log that loads a snapshot has nothing else by which to recognize
+// their retries, and a client whose retry is rejected sends the records again under a new epoch.
 const (
 	snapshotVersion        = 1
 	fullSnapshotVersion    = 2

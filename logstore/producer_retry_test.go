@@ -1,0 +1,62 @@
+package logstore
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"cordwood/logstore/record"
+	"cordwood/logstore/vfs"
+)
+
+// sendSequence appends one record of an idempotent producer. All have the same key.
+func (w *compactWorld) sendSequence(sequence int32) AppendInfo {
+	w.t.Helper()
+	b := record.NewBatch(0, record.NewRecord{Key: []byte("a"), Value: []byte("1"), Timestamp: 1})
+	h, err := record.ParseHeader(b)
+	require.NoError(w.t, err)
+	h.ProducerID, h.ProducerEpoch, h.BaseSequence = 7, 0, sequence
+	b = record.AppendBatch(nil, h, b[record.HeaderSize:])
+	h, err = record.ParseHeader(b)
+	require.NoError(w.t, err)
+	info, err := w.log.Append(b, &h, 1, false)
+	require.NoError(w.t, err)
+	return info
+}
+
+// A client retries the oldest of its batches in flight first. If that is rejected, it sends them all again under a new epoch.
+func TestRetryOfEveryBatchInFlightIsADuplicate(t *testing.T) {
+	const sent = batchesKept + 2
+	kill := func(w *compactWorld) { w.log = w.reopen(vfs.CrashKeep, 1, ProcessCrash, w.cfg)[0] }
+	losePower := func(w *compactWorld) { w.log = w.reopen(vfs.CrashLose, 1, LossyPower, w.cfg)[0] }
+	truncate := func(w *compactWorld) { require.NoError(w.t, w.log.Truncate(w.log.EndOffset()-1)) }
+	deleteRecords := func(w *compactWorld) { require.NoError(w.t, w.log.RaiseStart(w.log.view.Load().active().base)) }
+	removeSnapshots := func(w *compactWorld) { require.NoError(w.t, w.log.removeSnapshots(func(int64) bool { return true })) }
+	for name, steps := range map[string][]func(*compactWorld){
+		"kill":                          {kill},
+		"truncation":                    {truncate},
+		"deletion and power loss":       {deleteRecords, losePower},
+		"deletion, kill and truncation": {deleteRecords, kill, truncate},
+		"replay of the compacted log":   {(*compactWorld).clean, removeSnapshots, kill},
+	} {
+		t.Run(name, func(t *testing.T) {
+			w := newCompactWorld(t, 1)
+			for sequence := range int32(sent) {
+				w.sendSequence(sequence)
+			}
+			w.seal()
+			w.set("b", "1")
+			w.set("b", "2")
+			_, err := w.log.Flush()
+			require.NoError(t, err)
+			for _, step := range steps {
+				step(w)
+			}
+			for sequence := int32(sent - batchesKept); sequence < sent; sequence++ {
+				info := w.sendSequence(sequence)
+				require.True(t, info.Duplicate, "sequence %d", sequence)
+				require.EqualValues(t, sequence, info.Base)
+			}
+		})
+	}
+}
