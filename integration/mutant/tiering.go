@@ -33,7 +33,7 @@ var Tiering = []Mutant{
 		{partition, `case d.Action == ActReset && a.Reset:`, `case false:`},
 	}},
 	{"tierSnapshotPruned", "recovery removes the producer snapshot at the local start", []Edit{
-		{logstore, `s.base > start || l.keepsSnapshot(s.base)`, `s.base > start`},
+		{logstore, `s.base > 0 || l.keepsSnapshot(s.base)`, `s.base > start`},
 	}},
 	{"tierShortLeader", "a leader that ends below the remote end reuses offsets", []Edit{
 		{partition, `if f.EndOffset() < r.End { return false }`, `if f.EndOffset() < r.End { return true }`},
