@@ -205,8 +205,9 @@ func (c *cluster) coldStart(crash bool) {
 
 // loseVolume evicts pod 0, which once created the cluster, and replaces its volume with an empty one.
 func (c *cluster) loseVolume() {
-	evict := func(id int) error {
-		eviction := object{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": object{"name": podName(id)}}
+	evict := func(id int, dryRun ...string) error {
+		eviction := object{"apiVersion": "policy/v1", "kind": "Eviction", "metadata": object{"name": podName(id)},
+			"deleteOptions": object{"dryRun": dryRun}}
 		return c.do(http.MethodPost, c.path("pods", podName(id), "eviction"), eviction, nil)
 	}
 	old, dir := c.sandbox(podName(0)), c.volumeDir("data-"+podName(0))
@@ -217,8 +218,10 @@ func (c *cluster) loseVolume() {
 
 	// As kubectl drain would, as soon as the budget allows it. The quorum must not depend on the lost volume's vote by then.
 	next := c.sandbox(podName(1))
-	eventually(c.t, "the second eviction is allowed", func() error { return evict(1) })
+	// The first attempt is a dry run, because the elections that follow an eviction shrink the ISRs of quorum topics for a moment.
+	eventually(c.t, "the second eviction is allowed", func() error { return evict(1, "All") })
 	require.NoError(c.t, c.inSyncExcept(podName(1)))
+	require.NoError(c.t, evict(1))
 	eventually(c.t, "pod 1 is replaced", func() error { return unless(c.sandbox(podName(1)) != next, "not yet") })
 	c.awaitPods(3, 3)
 }
