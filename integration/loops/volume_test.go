@@ -66,6 +66,11 @@ func rollBack(t *testing.T, n *harness.Node, to string) {
 func replaceVolume(t *testing.T, n *harness.Node) {
 	t.Helper()
 	e2e.Exec(t, "umount", n.DataDir())
-	e2e.Exec(t, "mkfs.ext4", "-q", "-F", image(n))
+	old, err := os.Stat(image(n))
+	require.NoError(t, err)
+	// A new file, because another mount namespace may still have the old one mounted, and mount would reuse its cached file system.
+	require.NoError(t, os.Remove(image(n)))
+	e2e.Exec(t, "truncate", "-s", fmt.Sprint(old.Size()), image(n))
+	e2e.Exec(t, "mkfs.ext4", "-q", image(n))
 	e2e.Exec(t, "mount", "-o", "loop", image(n), n.DataDir())
 }
