@@ -95,6 +95,7 @@ type Broker struct {
 	tier         *tier.Tier // nil without tier.url
 	groups       *coordinator.Coordinator
 	transactions *coordinator.Transactions
+	producerIDs  *producerIDs
 	shares       *share.Manager
 	audit        *audit.Recorder // nil if auditing is disabled
 	// subscribers are set before applyLoop starts and never change.
@@ -283,6 +284,7 @@ func (b *Broker) join(starting, running context.Context) error {
 	b.loops.Go(func() { b.handlers.WatchBrokers(running) })
 	b.loops.Go(func() { b.expiry.run(running) })
 	b.loops.Go(func() { b.prober.run(running) })
+	b.loops.Go(func() { b.producerIDs.keepSpare(running) })
 	b.loops.Go(func() { b.releaseClientsOfHungDisk(running) })
 	b.registered.Store(true)
 	b.session.ready.Store(true)

@@ -59,6 +59,7 @@ func (b *Broker) open(ctx context.Context) error {
 	b.session.diskLatency = b.reportedDiskLatency
 	b.session.unreachable = b.prober.unreachable
 	b.session.clockSkewed = b.clock.Wrong
+	b.producerIDs = newProducerIDs(b.up, b.session.epoch.Load)
 	if err := b.openReplicas(); err != nil {
 		return err
 	}
@@ -128,7 +129,7 @@ func (b *Broker) newHandlers() *api.Handlers {
 			Samples: b.meter.Answer, InitialTopicConfigs: initialTopicConfigs(b.cfg.Topics), MaxPartitions: b.cfg.Limits.PartitionsMax,
 		},
 		Metadata: &metadataView{b.controller, b.up}, Replicas: b.replicas, Controller: b.up.controller,
-		ProducerIDs: newProducerIDs(b.up, b.session.epoch.Load), Peers: peers{b.up}, Groups: b.groups, History: b.history.Of,
+		ProducerIDs: b.producerIDs, Peers: peers{b.up}, Groups: b.groups, History: b.history.Of,
 		Transactions: b.transactions, TxnPeers: newTxnPeers(b.up), Operations: b.controller,
 		Login: b.checker(), Shares: b.shares, DamageAdmin: b.scrubber, SupplyBatches: b.replicas.SupplyBatches,
 		TxnLogs: b.newTxnLogs(), ImportLogs: b.replicas, SteadyLatency: b.replicas.SteadyLatency, TierAdmin: newTierAdmin(b),

@@ -27,7 +27,7 @@ func (b *Broker) openTransactions() {
 		},
 		Txn:            txnOptions(b.cfg.Transactions),
 		ClusterMaxIDs:  b.cfg.Transactions.MaxIDs,
-		NextProducerID: newProducerIDs(b.up, b.session.epoch.Load).Next,
+		NextProducerID: b.producerIDs.Next,
 		WriteMarkers: func(ctx context.Context, node int32, writes []txn.MarkerWrite) []error {
 			return b.handlers.SendMarkers(ctx, node, writes)
 		},

@@ -13,6 +13,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/configs/logmsg"
 	"cordwood/integration/harness"
@@ -108,4 +109,18 @@ func compare(t *testing.T, file, got string) {
 		require.NoError(t, os.WriteFile(path, []byte(got), 0o644))
 	}
 	require.Equal(t, e2e.ReadFile(t, path), got)
+}
+
+func TestLostMajorityLetsAnIdempotentProducerStart(t *testing.T) {
+	t.Parallel()
+	c := e2e.Start(t, 3, harness.Options{})
+	left := c.Nodes[0]
+	c.CreateTopicOn("orders", [][]int32{{left.ID}}, "min.insync.replicas=1")
+	c.AwaitInSync("orders")
+	require.NoError(t, c.Kill(c.Others(left)...))
+
+	written, err := c.Client().ProduceSync(e2e.Context(t, time.Minute), &kgo.Record{Topic: "orders"}).First()
+	require.NoError(t, err)
+	require.Zero(t, written.Offset)
+	require.GreaterOrEqual(t, written.ProducerID, int64(0))
 }
