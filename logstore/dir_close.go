@@ -104,8 +104,7 @@ func (l *Log) finalize() (entry sessionLog, err error) {
 	}
 	l.finalized.Store(true)
 	v := l.view.Load()
-	hasSequences := v.size > 0 && len(l.producers.byID) > 0 // the snapshot file keeps only the last batch of each producer
-	if hasSequences || l.worthResumePoint(v.size, chunkSize) {
+	if l.worthResumePoint(v.size, chunkSize) {
 		l.addResumePoint(v)
 	}
 	l.idx.addTime()
