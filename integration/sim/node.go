@@ -138,7 +138,8 @@ func (n *node) registerProcess() *starting {
 	n.disk.SetCapacity(0) // an operator has freed space
 	n.fault = vfs.NewFault(n.disk, vfs.FaultOptions{})
 	dir, err := logstore.OpenDir(n.watched(), "/data", logstore.DirOptions{NodeID: n.id, BootID: fmt.Sprint("boot", n.boot), Now: w.clock,
-		Uptime: func() time.Duration { return time.Duration(w.now.UnixNano()) },
+		RecordEnds: true,
+		Uptime:     func() time.Duration { return time.Duration(w.now.UnixNano()) },
 		OnDamage: func(l *logstore.Log, why string) {
 			if n.up() {
 				n.m.OnDamage(l, why)
