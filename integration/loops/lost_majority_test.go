@@ -112,7 +112,7 @@ func compare(t *testing.T, file, got string) {
 }
 
 func TestLostMajorityLetsAnIdempotentProducerStart(t *testing.T) {
-	t.Parallel()
+	e2e.Parallel(t)
 	c := e2e.Start(t, 3, harness.Options{})
 	left := c.Nodes[0]
 	c.CreateTopicOn("orders", [][]int32{{left.ID}}, "min.insync.replicas=1")
