@@ -115,7 +115,7 @@ func TestLostMajorityLetsAnIdempotentProducerStart(t *testing.T) {
 	e2e.Parallel(t)
 	c := e2e.Start(t, 3, harness.Options{})
 	left := c.Nodes[0]
-	c.CreateTopicOn("orders", [][]int32{{left.ID}}, "min.insync.replicas=1")
+	c.CreateTopicOn("orders", [][]int32{{int32(left.ID)}}, "min.insync.replicas=1")
 	c.AwaitInSync("orders")
 	require.NoError(t, c.Kill(c.Others(left)...))
 
