@@ -41,6 +41,6 @@ func TestControllerWithHungDiskIsReplacedWhileItsProcessRuns(t *testing.T) {
 		}
 		return false
 	})
-	eventually(t, "the node is told to stop", func() bool { return len(hung.fatal) > 0 })
+	eventually(t, "the node reports a fatal error", func() bool { return len(hung.fatal) > 0 })
 	require.ErrorContains(t, <-hung.fatal, "the disk hangs")
 }

@@ -18,7 +18,7 @@ func TestHeadroomFollowsGrowth(t *testing.T) {
 	bolt, err := raftboltdb.NewBoltStore(path)
 	require.NoError(t, err)
 	if errors.Is(allocate(path, 1), errors.ErrUnsupported) {
-		t.Skip("the file system cannot allocate in advance")
+		t.Skip("SKIPPED: the file system cannot allocate in advance")
 	}
 	s := New(bolt, func(err error) { t.Error(err) }, nil)
 	s.KeepHeadroom(path, bytes, slog.New(slog.DiscardHandler))
