@@ -1,6 +1,8 @@
 package logstore
 
 import (
+	"maps"
+	"slices"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -32,11 +34,20 @@ func TestRetryOfEveryBatchInFlightIsADuplicate(t *testing.T) {
 	truncate := func(w *compactWorld) { require.NoError(w.t, w.log.Truncate(w.log.EndOffset()-1)) }
 	deleteRecords := func(w *compactWorld) { require.NoError(w.t, w.log.RaiseStart(w.log.view.Load().active().base)) }
 	removeSnapshots := func(w *compactWorld) { require.NoError(w.t, w.log.removeSnapshots(func(int64) bool { return true })) }
+	truncateFully := func(w *compactWorld) { require.NoError(w.t, w.log.Truncate(w.log.StartOffset())) }
+	inherit := func(w *compactWorld) {
+		sequences := w.log.DeletedSequences(sent)
+		require.NoError(w.t, w.log.Reset(20, 1))
+		require.NoError(w.t, w.log.InheritSequences(sequences))
+	}
 	for name, steps := range map[string][]func(*compactWorld){
 		"kill":                          {kill},
 		"truncation":                    {truncate},
 		"deletion and power loss":       {deleteRecords, losePower},
 		"deletion, kill and truncation": {deleteRecords, kill, truncate},
+		"deletion and full truncation":  {deleteRecords, truncateFully, losePower},
+		"new replica":                   {deleteRecords, inherit},
+		"new replica and restarts":      {deleteRecords, inherit, losePower, kill},
 		"replay of the compacted log":   {(*compactWorld).clean, removeSnapshots, kill},
 	} {
 		t.Run(name, func(t *testing.T) {
@@ -59,4 +70,32 @@ func TestRetryOfEveryBatchInFlightIsADuplicate(t *testing.T) {
 			}
 		})
 	}
+}
+
+func TestInheritedSequencesContinueInABatchThatSpansTheLogStart(t *testing.T) {
+	w := newCompactWorld(t, 1)
+	w.sendSequence(0)
+	sequences := w.log.DeletedSequences(2)
+	require.NoError(t, w.log.Reset(2, 1))
+	require.NoError(t, w.log.InheritSequences(sequences))
+	b, h := batchOf(3, 100, 1)
+	h.ProducerID, h.ProducerEpoch, h.BaseSequence = 7, 0, 1
+	b = record.AppendBatch(nil, h, b[record.HeaderSize:])
+	record.SetOffset(b, 1, 1)
+	_, err := w.log.AppendReplica(b, 1)
+	require.NoError(t, err)
+
+	w.log = w.reopen(vfs.CrashKeep, 1, ProcessCrash, w.cfg)[0]
+	require.True(t, w.sendSequence(0).Duplicate)
+	require.EqualValues(t, 4, w.sendSequence(4).Base)
+}
+
+func TestOnlyTheNewestDeletedSequencesArePassedOn(t *testing.T) {
+	var all producers
+	for offset, id := range []int64{1, 2, 3, 1, 4} {
+		all.apply(&record.Header{BaseOffset: int64(offset), ProducerID: id}, nil, 0)
+	}
+	deleted := all.below(4)
+	deleted.keepNewest(2)
+	require.Equal(t, []int64{1, 3}, slices.Sorted(maps.Keys(deleted.byID)))
 }

@@ -61,7 +61,11 @@ func (l *Log) truncate(end int64, salvage bool) error {
 		if err := l.lowerCheckpoint(v.start); err != nil {
 			return err
 		}
-		return l.truncateFully(v.start)
+		deleted := l.deletedProducers(v.start)
+		if err := l.truncateFully(v.start); err != nil {
+			return err
+		}
+		return l.startWithSequences(deleted)
 	}
 	if err := l.lowerCheckpoint(at); err != nil {
 		return err
@@ -424,6 +428,14 @@ func (l *Log) truncateFully(base int64) error {
 func (l *Log) rebase(base int64) error {
 	v := l.view.Load()
 	old := v.active()
+	if len(l.producers.byID) > 0 { // a replay from a snapshot inside the batch would skip that batch
+		if err := l.storeSnapshot(v.end, nil); err != nil {
+			return err
+		}
+		if err := l.storeSnapshot(base, encodeFullSnapshot(&l.producers)); err != nil {
+			return err
+		}
+	}
 	next, err := l.createSegment(base)
 	if err != nil {
 		return err

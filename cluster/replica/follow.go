@@ -8,6 +8,7 @@ import (
 	"cordwood/configs/logmsg"
 	"cordwood/fsm/metadata"
 	"cordwood/fsm/partition"
+	"cordwood/logstore"
 	"cordwood/logstore/record"
 )
 
@@ -114,7 +115,7 @@ func (p *Partition) Answer(seq int64, a partition.FollowerResponse, batches []by
 	case partition.ActTruncate:
 		return true, p.truncate(j, a, func() error { return p.log.Truncate(j.To) })
 	case partition.ActReset:
-		return true, p.truncate(j, a, func() error { return p.log.Reset(j.To, j.ToEpoch) })
+		return true, p.reset(j, a)
 	case partition.ActRestart:
 		return true, p.restartFollower(rec, point)
 	}
@@ -184,6 +185,24 @@ func (p *Partition) logFailed(err error) error {
 	defer p.mu.Unlock()
 	p.fail(err)
 	return fmt.Errorf("partition %s: %w", p.id, err)
+}
+
+// reset empties the log, and takes over the sequences of the batches that the leader has deleted. The caller holds writeMu.
+func (p *Partition) reset(j partition.Decision, a partition.FollowerResponse) error {
+	sequences := []byte(a.Sequences)
+	inherits := len(sequences) > 0 && j.To == a.LogStart
+	if inherits {
+		if err := logstore.CheckProducerSnapshot(sequences, j.To); err != nil {
+			return fmt.Errorf("%w: partition %s: %w", errPeer, p.id, err)
+		}
+	}
+	if err := p.truncate(j, a, func() error { return p.log.Reset(j.To, j.ToEpoch) }); err != nil || !inherits {
+		return err
+	}
+	if err := p.log.InheritSequences(sequences); err != nil {
+		return p.logFailed(err)
+	}
+	return nil
 }
 
 // truncate truncates or empties the log to match the leader's. The caller holds writeMu.

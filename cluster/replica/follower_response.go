@@ -165,7 +165,7 @@ func (g *responseBuilder) collect() (superseded bool) {
 			if n > 0 && t.p.sendsThrottled.Load() {
 				g.f.m.sending.record(n, g.f.m.now())
 			}
-			g.remaining -= n
+			g.remaining -= n + int64(len(a.Sequences))
 			g.results = append(g.results, a)
 		}
 	}
@@ -228,11 +228,13 @@ func (t *partitionRead) read(m *Manager, remaining int64) (a partition.FetchPart
 	if err == nil && m.throttleDelay(t.p, t.sp.session.replica) > 0 {
 		// Never throttle a follower at the high watermark: under the quorum rule commits may need it before it joins the ISR.
 		if leader := t.p.Place(&t.fp, &a); leader == nil || t.fp.FetchOffset < a.HighWatermark {
+			t.addSequences(&a)
 			return a, leader != nil
 		}
 	}
 	if err == nil {
 		t.p.Serve(&t.fp, remaining, t.check, &a)
+		t.addSequences(&a)
 		if a.End > 0 {
 			t.endEpoch = partition.EpochBefore(a.End, t.p.log)
 		}
@@ -243,6 +245,14 @@ func (t *partitionRead) read(m *Manager, remaining int64) (a partition.FetchPart
 		t.p.addLeaderHint(&a)
 	}
 	return a, false
+}
+
+// addSequences lets a follower that must empty its log detect retries of the batches that it will never get.
+func (t *partitionRead) addSequences(a *partition.FetchPartitionResult) {
+	emptiesLog := a.Reset || partition.StartsOver(t.fp.LogStartOffset, t.fp.FetchOffset, t.fp.Gone, a.Gone)
+	if a.Err == nil && emptiesLog {
+		a.Sequences = string(t.p.log.DeletedSequences(a.LogStartOffset))
+	}
 }
 
 // markSent records the offsets sent in a. include is false if a has no changes, or only deferred offset updates.

@@ -134,6 +134,7 @@ type FetchPartitionResult struct {
 	Safe             int64                // for followers: below it every replica has compacted its log
 	Spans            []record.Span        // whole batches, possibly over several files; the receiver releases each once
 	Records          int64                // for consumers: the number of records in Spans
+	Sequences        string               // for a follower that must empty its log: see FollowerResponse
 	Origin           Origin               // for followers
 	End              int64                // for a stream: the offset after Spans
 }

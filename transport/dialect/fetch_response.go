@@ -64,7 +64,8 @@ type FetchState struct {
 
 	Whole, Gone, Safe int64 // compaction offsets; see TagCompacted in tags.go
 
-	Origin partition.Origin
+	Origin    partition.Origin
+	Sequences string // see TagDeletedSequences
 }
 
 // Cut is a position in an encoded response at which file ranges are inserted.
@@ -78,7 +79,7 @@ func NewFetchPart(a *partition.FetchPartitionResult, code int16) FetchPart {
 	p := FetchPart{
 		ID: a.ID, ErrorCode: code, HighWatermark: -1, LastStableOffset: -1, LogStartOffset: -1, Leader: -1, LeaderEpoch: -1,
 		State: FetchState{LeaderEpoch: a.LeaderEpoch, LogStart: a.LogStartOffset, LogStartEpoch: a.LogStartEpoch, Reset: a.Reset,
-			Whole: a.Whole, Gone: a.Gone, Safe: a.Safe, Origin: a.Origin},
+			Whole: a.Whole, Gone: a.Gone, Safe: a.Safe, Origin: a.Origin, Sequences: a.Sequences},
 	}
 	if a.Err != nil {
 		return p
@@ -107,12 +108,13 @@ func ReadFetchPart(p *kmsg.FetchResponseTopicPartition) (partition.FollowerRespo
 			return partition.FollowerResponse{}, err
 		}
 	}
+	sequences, _ := Field(&p.UnknownTags, TagDeletedSequences)
 	return partition.FollowerResponse{
 		LeaderEpoch: st.LeaderEpoch, Reset: st.Reset, Whole: st.Whole, Gone: st.Gone, Safe: st.Safe,
 		Diverging: p.DivergingEpoch.Epoch >= 0 || p.DivergingEpoch.EndOffset >= 0,
 		At:        partition.EpochEnd{Epoch: p.DivergingEpoch.Epoch, End: p.DivergingEpoch.EndOffset},
 
-		HighWatermark: p.HighWatermark, LogStart: st.LogStart, LogStartEpoch: st.LogStartEpoch,
+		HighWatermark: p.HighWatermark, LogStart: st.LogStart, LogStartEpoch: st.LogStartEpoch, Sequences: string(sequences),
 	}, nil
 }
 
@@ -269,7 +271,8 @@ func (e *fetchEncoder) partitionTags(p *FetchPart) {
 	hint := p.Leader != -1 || p.LeaderEpoch != -1
 	compacted := e.follower && p.State.Whole+p.State.Gone+p.State.Safe > 0
 	origin := p.State.Origin.Sequence != 0
-	for _, there := range []bool{p.Diverging != nil, hint, e.follower, compacted, origin} {
+	sequences := p.State.Sequences != ""
+	for _, there := range []bool{p.Diverging != nil, hint, e.follower, compacted, origin, sequences} {
 		if there {
 			count++
 		}
@@ -298,6 +301,10 @@ func (e *fetchEncoder) partitionTags(p *FetchPart) {
 	if origin {
 		e.tag(TagFetchStream, 2*8)
 		e.b = appendNumbers(e.b, p.State.Origin.Sequence, p.State.Origin.Offset)
+	}
+	if sequences {
+		e.tag(TagDeletedSequences, len(p.State.Sequences))
+		e.b = append(e.b, p.State.Sequences...)
 	}
 }
 

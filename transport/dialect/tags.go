@@ -14,6 +14,8 @@ const (
 	TagFetchStream   uint32 = 10007
 	TagFollowerFull  uint32 = 10008
 
+	TagDeletedSequences uint32 = 10009
+
 	TagRegistration      uint32 = 10010
 	TagHeartbeat         uint32 = 10011
 	TagHeartbeatResponse uint32 = 10012
@@ -115,6 +117,8 @@ var fields = []privateField{
 			"the stream or sent the position, and the offset that the entry continues from"},
 
 	{TagFollowerFull, "Fetch", "request", "partition", "1 if the follower had no disk space for the last response, int64"},
+	{TagDeletedSequences, "Fetch", "response", "partition",
+		"for a follower that must empty its log: a producer snapshot with the sequences below the log start offset"},
 	{TagRegistration, "BrokerRegistration", "request", "",
 		"JSON: earlier incarnations, clean flag, raft address, directory id, metadata levels, roles, lowest producer id after a restore"},
 	{TagHeartbeat, "BrokerHeartbeat", "request", "",
