@@ -265,7 +265,7 @@ func (p *pass) rewrite(v *view, group []*segment) (err error) {
 		return nil
 	}
 	if err := p.out.finish(); err != nil {
-		return err
+		return p.wrapIfChanged(group, err)
 	}
 	p.result.After += p.out.pos
 	if err := p.throttle(int(p.out.pos)); err != nil {
