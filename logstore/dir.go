@@ -70,6 +70,8 @@ type DirOptions struct {
 	NodeID int32
 	// BootID identifies the current boot of the machine; empty if it cannot be read.
 	BootID string
+	// MountID is the vfs.MountID of the directory. A change counts as a reboot: the file system may have failed and lost unsynced writes.
+	MountID uint64
 	// RecordEnds lets recovery from a process crash detect the loss of even the newest batch. It costs a small write per append.
 	RecordEnds bool
 	// Reserve is the size in bytes of a file that is deleted when the disk is full, to free space for the metadata log; 0 for none.

@@ -35,7 +35,7 @@ func (d *Dir) load() error {
 	if err := d.loadCheckpoints(old); err != nil {
 		return err
 	}
-	d.stored, d.session = nextSession(old, newUUID(), d.opt.BootID)
+	d.stored, d.session = nextSession(old, incarnation{ID: newUUID(), BootID: d.opt.BootID, MountID: d.opt.MountID})
 	if d.copied {
 		d.stored.Clean, d.stored.Logs = old.Clean, old.Logs // preserved across restarts until Registered
 	}

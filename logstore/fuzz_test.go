@@ -178,7 +178,7 @@ func FuzzProperties(f *testing.F) {
 
 func FuzzSession(f *testing.F) {
 	first, second := record.TopicID{1}.String(), record.TopicID{2}.String()
-	good, err := encodeSession(session{Version: 1, DirectoryID: "d", Incarnations: []incarnation{{first, "b"}}, Clean: true,
+	good, err := encodeSession(session{Version: 1, DirectoryID: "d", Incarnations: []incarnation{{first, "b", 1}}, Clean: true,
 		Logs: []sessionLog{{Topic: "t", TopicID: testTopic, End: 3, Size: 100}}})
 	if err != nil {
 		f.Fatal(err)
@@ -189,7 +189,7 @@ func FuzzSession(f *testing.F) {
 		if err != nil {
 			return
 		}
-		next, told := nextSession(s, second, "boot")
+		next, told := nextSession(s, incarnation{ID: second, BootID: "boot"})
 		if len(next.Incarnations) > incarnationsMax || next.Incarnations[0].ID != second || next.Clean || told.Incarnation != second {
 			t.Fatalf("%+v, told %+v", next, told)
 		}

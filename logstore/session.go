@@ -27,7 +27,7 @@ type Session struct {
 // EarlierIncarnation is a previous run of the process.
 type EarlierIncarnation struct {
 	ID       string
-	SameBoot bool // the machine has not restarted since
+	SameBoot bool // the machine has not restarted since, and the file system has stayed mounted
 }
 
 // session is the content of session.json.
@@ -48,8 +48,15 @@ type session struct {
 }
 
 type incarnation struct {
-	ID     string `json:"id"`
-	BootID string `json:"bootId,omitempty"` // empty if it could not be read
+	ID      string `json:"id"`
+	BootID  string `json:"bootId,omitempty"`  // empty if it could not be read
+	MountID uint64 `json:"mountId,omitempty"` // 0 if it is unknown
+}
+
+// sharesPageCache reports whether i sees the unsynced writes of an earlier incarnation.
+func (i incarnation) sharesPageCache(earlier incarnation) bool {
+	remounted := earlier.MountID != 0 && earlier.MountID != i.MountID
+	return i.BootID != "" && i.BootID == earlier.BootID && !remounted
 }
 
 // sessionLog is what a clean shutdown records about one log.
@@ -93,15 +100,15 @@ func encodeSession(s session) ([]byte, error) {
 const incarnationsMax = 64
 
 // nextSession returns the session of a new start.
-func nextSession(old session, id, bootID string) (session, Session) {
+func nextSession(old session, current incarnation) (session, Session) {
 	next := session{Version: 1, DirectoryID: old.DirectoryID, Settled: old.Settled}
-	next.Incarnations = append([]incarnation{{id, bootID}}, old.Incarnations...)
+	next.Incarnations = append([]incarnation{current}, old.Incarnations...)
 	if n := len(next.Incarnations); n > incarnationsMax {
 		next.Incarnations = append(next.Incarnations[:incarnationsMax-1], next.Incarnations[n-1])
 	}
-	s := Session{Incarnation: id, DirectoryID: old.DirectoryID, CleanFlag: old.Clean, BootKnown: bootID != ""}
+	s := Session{Incarnation: current.ID, DirectoryID: old.DirectoryID, CleanFlag: old.Clean, BootKnown: current.BootID != ""}
 	for _, i := range old.Incarnations {
-		s.Earlier = append(s.Earlier, EarlierIncarnation{ID: i.ID, SameBoot: bootID != "" && i.BootID == bootID})
+		s.Earlier = append(s.Earlier, EarlierIncarnation{ID: i.ID, SameBoot: current.sharesPageCache(i)})
 	}
 	return next, s
 }

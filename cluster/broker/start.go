@@ -176,7 +176,7 @@ func (b *Broker) openDir(ctx context.Context) error {
 		RetentionInterval: b.cfg.Storage.RetentionCheckInterval.Std(), Logger: b.log.With("component", "log"),
 		OnOffline: b.directoryOffline, OnDamage: b.damaged, OnWrite: b.observeDisk,
 		OnSync: func(took time.Duration) { b.fsync.Observe(took.Seconds()); b.observeDisk(took) },
-		Clock:  b.clock, RecordEnds: true,
+		Clock:  b.clock, RecordEnds: true, MountID: vfs.MountID(b.cfg.Node.DataDir),
 	})
 	if err != nil {
 		return dirError(b.fs, b.cfg.Node.DataDir, err)
