@@ -94,11 +94,11 @@ func (c *sparseTopic) importBatches(ctx context.Context, ref metadata.ImportRef,
 func (c *sparseTopic) promoteAndDelete(ctx context.Context, ref metadata.ImportRef) error {
 	promote := kmsg.NewPtrIncrementalAlterConfigsRequest()
 	dialect.SetImportChange(&promote.UnknownTags, dialect.ImportChange{Topics: []metadata.ImportRef{ref}, Promote: true})
-	resp, err := promote.RequestWith(ctx, c.client.SeedBrokers()[0])
+	resp, err := c.client.SeedBrokers()[0].RetriableRequest(ctx, promote) // the connection may predate a restart of the node
 	if err != nil {
 		return err
 	}
-	result, err := dialect.ReadImportResult(&resp.UnknownTags)
+	result, err := dialect.ReadImportResult(&resp.(*kmsg.IncrementalAlterConfigsResponse).UnknownTags) //nolint:errcheck // by its key
 	if result == nil || result.Code != 0 {
 		return errors.Join(fmt.Errorf("the result is %+v", result), err)
 	}
