@@ -171,6 +171,13 @@ func (l *ledger) lose(lost client.OffsetRange) {
 	l.records = slices.DeleteFunc(l.records, func(r *kgo.Record) bool { return lost.From <= r.Offset && r.Offset < lost.End })
 }
 
+const javaReaderDir = "../../.cache/java-reader"
+
+// compileJavaReader runs once: a compiler for each of many parallel reads would starve the nodes.
+var compileJavaReader = sync.OnceValues(func() ([]byte, error) {
+	return exec.Command(*kafkaScript, "compile", javaReaderDir, "testdata/ReadPartition.java").CombinedOutput()
+})
+
 // requireRecords reads the topic with kcat if it is installed, with franz-go, and with Java if -kafka is set. The first two check no CRC.
 func (l *ledger) requireRecords() {
 	l.t.Helper()
@@ -185,7 +192,9 @@ func (l *ledger) requireRecords() {
 	l.requireLines("franz-go", l.consume(l.topic))
 	if *kafkaScript != "" {
 		file := filepath.Join(l.t.TempDir(), "records")
-		l.output(*kafkaScript, "tool", "testdata/ReadPartition.java", brokers, l.topic, file)
+		out, err := compileJavaReader()
+		require.NoError(l.t, err, "%s", out)
+		l.output(*kafkaScript, "program", javaReaderDir, "-XX:TieredStopAtLevel=1", "ReadPartition", brokers, l.topic, file)
 		l.requireLines("Java", e2e.ReadFile(l.t, file))
 	}
 }
