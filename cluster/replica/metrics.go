@@ -195,10 +195,10 @@ func (c *collector) partitions(parts []*Partition, gauge setGauge, count setCoun
 		if p.quarantined != "" {
 			quarantined++
 		}
-		p.mu.Unlock()
-		if _, corrupt := p.log.Damaged(); corrupt {
+		if p.unrepairedDamage() != "" {
 			damaged++
 		}
+		p.mu.Unlock()
 		if leads {
 			leading++
 			if len(rec.Missing) > 0 {

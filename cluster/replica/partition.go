@@ -124,6 +124,7 @@ type Partition struct {
 	followers          []*sessionPartition // one per follower fetch session
 	quarantined        string              // the reason; empty if it is not
 	leaderLacksRecords bool                // the quarantine ends with this leader epoch: the next leader may have them
+	repairing          string              // the damage for which the replica awaits certification; empty if none
 	failed             error               // disk error or corruption that took the log offline
 	watched            bool                // the node calls Tick
 	acks               *ackTracker         // acknowledgement latency; nil before the first batch
@@ -227,6 +228,7 @@ func (p *Partition) View(rec *metadata.Partition) (removed bool, err error) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.rec, p.role, p.applyPending = rec, t.Role, err != nil
+	p.endRepairIfCertified()
 	if err == nil {
 		p.restart = nil
 	}
@@ -268,6 +270,7 @@ func fromDisk(rec *metadata.Partition) bool {
 func (p *Partition) updateInEpoch(old, rec *metadata.Partition, role partition.Role, now time.Time) error {
 	p.mu.Lock()
 	p.rec, p.role = rec, role
+	p.endRepairIfCertified()
 	if p.leader != nil {
 		p.node.countISRChange(len(rec.ISR) - len(old.ISR))
 		if p.acks != nil {

@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
 	"fmt"
 
@@ -16,12 +17,14 @@ type damagedLog struct {
 	plan  logstore.RecoveryPlan
 }
 
+const missingDirectory = "its directory is missing"
+
 // detectDamage checks a log at startup. A missing directory is harmless only if nothing relies on the replica: an uncertified
 // one may still be in the ISR or ELR.
 func (m *Manager) detectDamage(id record.PartitionID, image *metadata.Image, class logstore.RestartClass, f *logstore.Found, missing bool) {
 	rec := image.Partition(id)
 	s := &damagedLog{found: f}
-	reason := "its directory is missing"
+	reason := missingDirectory
 	switch {
 	case f != nil:
 		s.plan = f.PlanRecovery(class, disk(rec))
@@ -88,7 +91,24 @@ func (m *Manager) repair(s *damagedLog, t *metadata.Topic, rec *metadata.Partiti
 	m.periodic.removeDamaged(rec.ID)
 	m.session.clearDamage(rec.ID)
 	m.opt.Logger.Info("repairing a damaged replica", "topic", t.Name, "partition", rec.ID.Partition, "logEnd", log.EndOffset())
-	return m.addPartition(t, rec.ID, log), nil
+	p := m.addPartition(t, rec.ID, log)
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.repairing = cmp.Or(s.plan.Reason, missingDirectory)
+	return p, nil
+}
+
+// endRepairIfCertified forgets the damage once the partition record trusts the replica again. The caller holds mu.
+func (p *Partition) endRepairIfCertified() {
+	if p.repairing != "" && !damageApplied(p.rec, p.me) {
+		p.repairing = ""
+	}
+}
+
+// unrepairedDamage returns what to report as the replica's damage, empty if it has none. The caller holds mu.
+func (p *Partition) unrepairedDamage() string {
+	reason, _ := p.log.Damaged()
+	return cmp.Or(reason, p.repairing)
 }
 
 // unreadable reports whether err means that stored bytes are corrupt.

@@ -66,7 +66,7 @@ func (p *Partition) State(now time.Time) partition.PartitionState {
 		LocalStart: p.log.StartOffset(), AwaitsRemote: p.awaitsRemote(),
 	}
 	s.LastStableOffset = min(p.log.LastStableOffset(), s.HighWatermark)
-	s.Damaged, _ = p.log.Damaged()
+	s.Damaged = p.unrepairedDamage()
 	if p.rec != nil {
 		s.LeaderEpoch = p.rec.LeaderEpoch
 	}

@@ -62,6 +62,7 @@ var alertScenarios = []struct {
 	{"dead letters", (*alertRun).deadLetters},
 	{"critical rack", (*alertRun).criticalRack},
 	{"damaged records", (*alertRun).damagedRecords},
+	{"damaged replica", (*alertRun).damagedReplica},
 }
 
 // TestAlertsAndDashboards runs the shipped alert rules and dashboard queries in Prometheus.
@@ -110,6 +111,22 @@ func (r *alertRun) deadLetters() {
 	r.fires("DeadLettersBlocked")
 	r.c.CreateTopic("dlq.jobs", 1, deadLetterConfig)
 	e2e.AwaitEqual(r.t, nil, func() []string { return r.active("DeadLettersBlocked", "job") })
+}
+
+// damagedReplica cuts the end of a log while the only other replica is down, so that it cannot be repaired.
+func (r *alertRun) damagedReplica() {
+	r.c = e2e.Start(r.t, 3, harness.Options{})
+	r.prometheus.Scrape(mainJob, r.c.Cluster)
+	intact, damaged := r.c.Node(1), r.c.Node(2)
+	r.c.CreateTopicOn("orders", [][]int32{{1, 2}}, "min.insync.replicas=2")
+	r.c.AwaitInSync("orders")
+	r.c.Send("orders", 0, "first")
+	require.NoError(r.t, r.c.Kill(intact, damaged))
+	require.NoError(r.t, os.Truncate(damaged.DataDir()+"/orders-0/00000000000000000000.log", 30))
+	e2e.StartNode(r.t, damaged)
+	r.fires("ReplicaDamaged", "instance", damaged.HTTP)
+	e2e.StartNode(r.t, intact)
+	e2e.AwaitEqual(r.t, nil, func() []string { return r.active("ReplicaDamaged", "instance") })
 }
 
 // fires waits until an alert fires with the given label names and values.
@@ -345,26 +362,15 @@ func (r *alertRun) nodeFailures() {
 	r.clears("DataLossPossible", "NodeRestarting")
 }
 
-// lostMajority kills two nodes, so that the third can neither end a transaction nor repair a replica. Meanwhile a second cluster, which has
-// a controller, suffers an undetected rollback.
+// lostMajority kills two nodes, so that the third cannot end a transaction. Meanwhile a second cluster, which has a controller,
+// suffers an undetected rollback.
 func (r *alertRun) lostMajority() {
 	t, n := r.t, r.c.Node(1)
-	for _, name := range []string{"ledger", "backlog"} {
-		e2e.AwaitPartitions(t, n, name, time.Minute, "node 1 leads", func(v client.Partition) bool { return int(v.Leader) == n.ID })
-	}
+	e2e.AwaitPartitions(t, n, "ledger", time.Minute, "node 1 leads", func(v client.Partition) bool { return int(v.Leader) == n.ID })
 	producer := r.newClient(kgo.TransactionalID("stuck"), kgo.TransactionTimeout(20*time.Second))
 	require.NoError(t, producer.BeginTransaction())
 	require.NoError(t, producer.ProduceSync(t.Context(), &kgo.Record{Topic: "ledger", Value: []byte("open")}).FirstErr())
 	require.NoError(t, r.c.Kill(r.c.Nodes[1:]...))
-
-	require.NoError(t, n.SetRules(vfs.Rule{Op: vfs.OpRead, Path: "backlog-0/*.log", Error: "EIO"}))
-	e2e.Await(t, time.Minute, "a fetch hits the read error", func() error {
-		resp := e2e.Request(t, n, 11, &kmsg.FetchRequest{ReplicaID: -1, MaxBytes: 1, SessionEpoch: -1, Topics: []kmsg.FetchRequestTopic{
-			{Topic: "backlog", Partitions: []kmsg.FetchRequestTopicPartition{{CurrentLeaderEpoch: -1, PartitionMaxBytes: 1}}},
-		}})
-		return e2e.Check(resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].ErrorCode != 0, resp)
-	})
-	require.NoError(t, n.SetRules())
 
 	second := newRestored(t, e2e.Random(t))
 	r.prometheus.Scrape(secondJob, second.c.Cluster)
@@ -374,7 +380,6 @@ func (r *alertRun) lostMajority() {
 	r.fires("NoController", "job", mainJob)
 	require.NoError(t, second.c.Close())
 
-	r.fires("ReplicaDamaged", "instance", n.HTTP)
 	r.fires("TransactionStuck", "job", mainJob)
 	require.NoError(t, r.c.Start())
 	r.clears("DataLossPossible", "NodeRestarting")

@@ -150,7 +150,7 @@ groups:
         for: 5m
         labels: { severity: warning }
         annotations:
-          summary: "Replicas on {{ $labels.instance }} that are not being repaired: {{ $value }}."
+          summary: "Replicas on {{ $labels.instance }} that are not yet repaired: {{ $value }}."
           runbook_url: http://localhost:8081/docs.html?page=replica-damaged
       - alert: CordwoodRecordsDamaged
         expr: cordwood_damaged_ranges > 0
