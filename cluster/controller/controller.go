@@ -124,7 +124,7 @@ func (c *Controller) Start(ctx context.Context) error {
 			err = c.checkSoleVoter(ctx, s, voters)
 		}
 		if err == nil || damaged != nil && c.opt.Directory.Copied() {
-			err = c.checkRestore(ctx, s, restoreState{LastIndex: last, Voters: voters, Damaged: damaged})
+			err = c.checkRestore(ctx, s, restoreState{LastIndex: last, Voters: voters, Damaged: damaged, TermStarts: c.termStarts()})
 		}
 		if err != nil {
 			c.node = nil

@@ -68,6 +68,8 @@ type probeResponse struct {
 	Bans []metadata.DirectoryBan `json:"bans,omitempty"`
 	// Roles are those of the node's configuration, which the controller may yet refuse.
 	Roles metadata.Roles `json:"roles,omitempty"`
+	// TermStarts are sent by the leader to a node that requests its own mark.
+	TermStarts []termStart `json:"termStarts,omitempty"`
 }
 
 func (a probeResponse) serverID() raft.ServerID { return serverID(a.NodeID, a.DirectoryID) }
@@ -160,6 +162,9 @@ func (c *Controller) serveProbe(ctx context.Context, conn net.Conn) {
 	c.recordMarks(&q)
 	if q.NodeID != nil && !c.foreign(q.ClusterID) {
 		a.Mark, a.Ban = c.latestMark(*q.NodeID), c.banOf(q.DirectoryID)
+		if a.Leader == a.serverID() {
+			a.TermStarts = c.termStarts()
+		}
 	}
 	if err := writeMessage(conn, a); err != nil {
 		c.log.Debug("failed to respond to a probe", "address", conn.RemoteAddr().String(), "err", err)

@@ -35,7 +35,7 @@ const (
 	restoreNone     restoreAction = iota // not stale: start normally
 	restoreDistrust                      // use it, but trust no log in it until its leader has certified it
 	restoreRejoin                        // join as a new node, reusing the partition logs
-	restoreRefuse                        // another process uses the original, or a recovery has banned it
+	restoreRefuse                        // another process uses the original, a recovery has banned it, or its history has forked
 	restoreWait                          // probe again: voting now could lose committed entries
 	restoreRetired                       // it was decommissioned
 	restoreYield                         // adopted, but probe again: see awaitedVoters
@@ -53,6 +53,8 @@ type restoreState struct {
 	Voters    []raft.Server   // raft's newest configuration on disk
 	Seen      *logstore.Mark  // latest state of this directory that any peer has reported, or nil
 	Responses []probeResponse // of this round
+
+	TermStarts []termStart // of raft's log on disk
 }
 
 // decideRestore decides whether a node may vote with its stored raft state, and returns the reason.
@@ -105,6 +107,9 @@ func decideRestore(f restoreState) (restoreAction, string) {
 		return restoreWait, fmt.Sprintf("it is a copy, and %v", f.Damaged)
 	case f.Damaged != nil:
 		return restoreRejoin, "it is a copy, its metadata is damaged, and " + activeLeader
+	case f.forkedTerm() != 0:
+		return restoreRefuse, fmt.Sprintf("the other nodes were rolled back or restored, and have used raft term %d again; they may lack "+
+			"acknowledged records. Save what only this directory has with `cordwood log dump`, then run `cordwood node reset`", f.forkedTerm())
 	case reason == "":
 		return restoreNone, ""
 	case !rolledBack && f.Clean && confirmedByAll:
