@@ -147,6 +147,9 @@ func (t *Topic) blocked() string {
 	if t.Rule != metadata.RuleQuorum {
 		s += ", or a slow in-sync replica"
 	}
+	if acks, _ := metadata.ParseAcks(t.MinAcks); int(acks) > need {
+		s += fmt.Sprintf("; with a lower acks than all, fewer than %d alive", acks)
+	}
 	return s
 }
 

@@ -48,7 +48,7 @@ type Fate string
 
 // The outcomes for records when nodes fail permanently.
 const (
-	// FateSafe: the records are kept, and the partition elects a leader and accepts writes again by itself.
+	// FateSafe: the records are kept, and the partition elects a leader and accepts acks=all again by itself.
 	FateSafe Fate = "safe"
 	// FateOffline: no record is lost, but the partition accepts no writes until some of the nodes are back.
 	FateOffline Fate = "offline"

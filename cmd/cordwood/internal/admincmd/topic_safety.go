@@ -72,7 +72,7 @@ func newTopicSafety(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "safety NAME[/PARTITION]", Short: "Show which nodes hold which records, and what is lost if nodes die",
 		Args: cli.Takes(1, 1, "a topic or a partition"),
 		Long: "Show how far each replica's log reaches, in memory and on disk, and what happens to the records when nodes die.\n\n" +
-			"  safe     the records are kept, and the partition elects a leader and accepts writes again by itself\n" +
+			"  safe     the records are kept, and the partition elects a leader and accepts acks=all again by itself\n" +
 			"  offline  no record is lost, but the partition accepts no writes until some of the nodes are back\n" +
 			"  lost     no surviving node has the records, or a leader without them is elected\n\n" +
 			"Damaged copies do not count. Damage that nobody has read is unknown until a scrub, whose time is shown for each replica.\n" +
