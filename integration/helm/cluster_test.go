@@ -18,6 +18,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cordwood/integration/internal/wait"
 	"cordwood/integration/torture/workload"
 	"cordwood/transport/client"
 )
@@ -108,10 +109,18 @@ func (c *cluster) awaitNodes(want ...int32) (clusterID string) {
 	return clusterID
 }
 
-// inSyncExcept returns an error unless all replicas on the other nodes are in their ISRs.
+// inSyncExcept returns an error unless all replicas on the other nodes are in their ISRs. A preferred election can happen at any
+// time, and under the quorum rule it leaves the followers out until they have fetched again. Only that topic gets time for it.
 func (c *cluster) inSyncExcept(pod string) error {
+	if err := c.topicInSyncExcept("isr", pod); err != nil {
+		return err
+	}
+	return wait.For(context.Background(), 2*time.Second, 100*time.Millisecond, func() error { return c.topicInSyncExcept("quorum", pod) })
+}
+
+func (c *cluster) topicInSyncExcept(name, pod string) error {
 	return c.withClient(func(ctx context.Context, admin *client.Client) error {
-		all, err := admin.Topics(ctx, topics...)
+		all, err := admin.Topics(ctx, name)
 		for _, topic := range all {
 			for _, p := range topic.Partitions {
 				for _, id := range p.Replicas {
