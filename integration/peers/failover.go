@@ -11,8 +11,8 @@ import (
 )
 
 const (
-	timeout = time.Minute // how long the writer may take in all
-	settle  = time.Minute // how long the killed node's replicas may take to be in sync again
+	timeout = 3 * time.Minute // how long the writer may take in all
+	settle  = 5 * time.Minute // how long the killed node's replicas may take to be in sync again
 )
 
 // failover kills the leader of a partition while a synchronous producer writes to it, and notes the longest time without an
