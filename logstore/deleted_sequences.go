@@ -16,11 +16,12 @@ import (
 // deletedSequencesMax limits the producers that are passed on, to about 1.5 MB. Only recent writers can still be retrying.
 const deletedSequencesMax = 10_000
 
-// below returns the sequences of the remembered batches that end below start.
+// below returns the sequences of the remembered batches that end below start. It omits imported producers: they never retry here,
+// and a local producer may have the same id.
 func (s *producers) below(start int64) *producers {
 	byID := map[int64]*producer{}
 	for id, p := range s.byID {
-		if len(p.batches) == 0 || p.batches[0].lastOffset >= start {
+		if p.imported() || len(p.batches) == 0 || p.batches[0].lastOffset >= start {
 			continue
 		}
 		deleted := slices.DeleteFunc(slices.Clone(p.batches), func(b producedBatch) bool { return b.lastOffset >= start })
