@@ -112,6 +112,28 @@ func (n *node) rotAndRepair() {
 	n.w.checkValues(n)
 }
 
+// restoreLastCopies undoes the damage of batches that no replica has intact. A partition with transactions rightly waits for an operator
+// then, and the checks of transactions need every batch. Any other damage is left to the nodes.
+func (w *World) restoreLastCopies() {
+	for _, n := range w.nodes {
+		if n.replica() == nil || len(n.replica().Log().DamagedRanges()) == 0 {
+			continue
+		}
+		l := n.replica().Log()
+		d := l.DamagedRanges()[0]
+		from := max(d.From, l.StartOffset())
+		epoch := l.EpochAt(from)
+		hasCopy := func(id int32) bool { return findBatch(w.node(id).segmentFiles(partitionDir), from, epoch) != nil }
+		awaitsOperator := func(r partition.DamagedRange) bool { return r.From == from && r.Blocker == partition.RepairAwaitsOperator }
+		if !slices.ContainsFunc(n.m.DamagedRanges(l), awaitsOperator) || slices.ContainsFunc(w.head().Replicas, hasCopy) {
+			continue
+		}
+		if _, err := l.Repair(d, findBatch(w.beforeRot, from, epoch), l.Compacted()); err != nil {
+			w.fail("node %d: restore offset %d: %v", n.id, from, err)
+		}
+	}
+}
+
 // segmentFiles returns the content of the segment files in a directory and below it.
 func (n *node) segmentFiles(dir string) (files [][]byte) {
 	entries, _ := n.disk.ReadDir(dir) // a node may have no replica

@@ -163,6 +163,7 @@ func (w *World) raiseStart(n *node) {
 // rot flips one bit of a segment on disk.
 func (n *node) rot() {
 	w := n.w
+	w.beforeRot = append(w.beforeRot, n.segmentFiles(partitionDir)...)
 	dir := "/data"
 	entries, err := n.disk.ReadDir(dir)
 	if err != nil {

@@ -197,6 +197,9 @@ func (c *txnCluster) heal() {
 		}
 	}
 	healed := func() bool {
+		for _, w := range c.worlds {
+			w.restoreLastCopies()
+		}
 		return !slices.ContainsFunc(c.worlds, func(w *World) bool { return !w.healed() || !w.scrubbed() })
 	}
 	until(healRounds, "no progress", healed)

@@ -48,6 +48,7 @@ type World struct {
 	// These are set in a txnCluster.
 	onLeadership func(*node, replica.Leadership) // the partition belongs to __transaction_state
 	forward      func(line string)               // receives the trace
+	beforeRot    [][]byte                        // segment files as they were before each bit flip
 }
 
 const traceLines = 600
