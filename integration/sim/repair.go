@@ -124,7 +124,9 @@ func (w *World) restoreLastCopies() {
 		from := max(d.From, l.StartOffset())
 		epoch := l.EpochAt(from)
 		hasCopy := func(id int32) bool { return findBatch(w.node(id).segmentFiles(partitionDir), from, epoch) != nil }
-		awaitsOperator := func(r partition.DamagedRange) bool { return r.From == from && r.Blocker == partition.RepairAwaitsOperator }
+		awaitsOperator := func(r partition.DamagedRange) bool {
+			return r.From == from && r.Blocker == partition.RepairAwaitsOperator
+		}
 		if !slices.ContainsFunc(n.m.DamagedRanges(l), awaitsOperator) || slices.ContainsFunc(w.head().Replicas, hasCopy) {
 			continue
 		}
