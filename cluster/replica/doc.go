@@ -39,7 +39,7 @@
 //
 // # The path of a change of metadata
 //
-// Manager.Apply (apply.go) creates and deletes replicas and calls Partition.View (partition.go), which changes the role. Transient
+// Manager.Apply (apply.go) creates and deletes replicas and calls Partition.View (role.go), which changes the role. Transient
 // failures are retried (periodic.go). Messages to the controller (log end offsets, corrupt logs, caught-up replicas) wait in
 // session.go for the next heartbeat.
 // Options.OnLeadership is notified of leadership changes (leadership.go).

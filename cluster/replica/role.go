@@ -1,0 +1,223 @@
+package replica
+
+import (
+	"context"
+	"fmt"
+	"log/slog"
+	"time"
+
+	"cordwood/configs/logmsg"
+	"cordwood/fsm/metadata"
+	"cordwood/fsm/partition"
+)
+
+// View applies the partition's latest metadata record (nil if it was deleted) and changes role accordingly. removed reports that this
+// node is no longer a replica. After an error the replica is idle; if the error was transient, the next View starts over.
+func (p *Partition) View(rec *metadata.Partition) (removed bool, err error) {
+	now := p.node.now()
+	p.applyDurability(rec)
+	remote := p.node.remoteLogOf(p.id)
+	p.log.SetRemoteEnd(min(p.log.RemoteEnd(), deletableBelow(remote))) // only followRemoteLog raises it
+	p.mu.Lock()
+	p.remote.Store(remote) // together with the end of the old role, which must not act on a later epoch's remote end
+	old := p.rec
+	if p.applyPending {
+		old = nil
+	}
+	t := partition.Decide(old, rec, p.me, p.be, p.log)
+	if t.NewEpoch {
+		if p.leaderLacksRecords {
+			p.quarantined, p.leaderLacksRecords = "", false
+		}
+		// After a skipped epoch another node may have led in it.
+		continues := p.leader != nil && t.StartLeading && !t.Loss && rec.LeaderEpoch == p.leader.Epoch()+1
+		p.stepDown(partition.RoleIdle) // at once, also before a write in flight has ended
+		if !continues {
+			p.leadershipLost()
+		}
+	}
+	p.mu.Unlock()
+
+	// This node led an epoch without writing. Drop that epoch, or the next leader's records would look like a
+	// divergence.
+	unusedEpoch := t.Role == partition.RoleFollow && p.log.LastEpoch() != partition.EpochBefore(p.log.EndOffset(), p.log)
+	if !t.NewEpoch && !t.Loss && !t.StartLeading && !unusedEpoch && t.Role != partition.RoleRemoved {
+		return false, p.updateInEpoch(old, rec, t.Role, now)
+	}
+
+	p.writeMu.Lock()
+	defer p.writeMu.Unlock()
+	if t.Loss && t.Role != partition.RoleRemoved {
+		err = p.resolvePartialLog(rec, t.Chosen) // first: a restart in between applies the loss again
+		if err == nil {
+			err = p.log.SetLoss(t.LossEpoch, t.LossHW)
+		}
+		if err == nil {
+			p.logger().Warn("unsafe election: committed records may be lost; high watermark reset", "lossEpoch", t.LossEpoch,
+				"highWatermark", t.LossHW)
+		}
+	}
+	if err == nil && t.StartLeading {
+		err = p.continueRemoteLog(rec)
+	}
+	epochStart := p.log.EndOffset()
+	if err == nil && t.StartLeading {
+		err = p.beginEpoch(rec)
+	}
+	if err == nil && unusedEpoch {
+		err = p.log.Truncate(p.log.EndOffset())
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.rec, p.role, p.applyPending = rec, t.Role, err != nil
+	p.endRepairIfCertified()
+	if err == nil {
+		p.restart = nil
+	}
+	switch {
+	case t.Role == partition.RoleRemoved:
+		return true, nil
+	case err != nil:
+		p.role = partition.RoleIdle
+		p.fail(err)
+		p.leadershipLost()
+		return false, fmt.Errorf("partition %s in leader epoch %d: %w", p.id, rec.LeaderEpoch, err)
+	case t.StartLeading && p.may(toLead):
+		p.becomeLeader(rec, epochStart, now)
+	case t.NewEpoch:
+		p.reportForElection()
+	}
+	p.maybeFlush()
+	return false, nil
+}
+
+// applyDurability passes rec's durability to the log. With disk durability, a truncation is fsynced before any later append.
+func (p *Partition) applyDurability(rec *metadata.Partition) {
+	if rec == nil {
+		return
+	}
+	if c := p.log.Config(); c.Disk != fromDisk(rec) {
+		c.Disk = fromDisk(rec)
+		p.log.SetConfig(c)
+		p.node.flush(p) // also covers earlier truncations
+	}
+}
+
+// fromDisk reports whether the partition has disk durability or is changing to it.
+func fromDisk(rec *metadata.Partition) bool {
+	return rec.Durability == metadata.DurabilityDisk || rec.Durability == metadata.DurabilityMemoryToDisk
+}
+
+// updateInEpoch applies a partition record that changes neither epoch nor role.
+func (p *Partition) updateInEpoch(old, rec *metadata.Partition, role partition.Role, now time.Time) error {
+	p.mu.Lock()
+	p.rec, p.role = rec, role
+	p.endRepairIfCertified()
+	if p.leader != nil {
+		p.node.countISRChange(len(rec.ISR) - len(old.ISR))
+		if p.acks != nil {
+			p.acks.steady.Charge(now, leaderView{p})
+		}
+		p.apply(p.leader.OnView(rec, p.node.brokers(), p.log, now))
+		p.trackAcks(partition.ByRecord)
+	}
+	if p.fetch.follower != nil {
+		p.notifyReaders() // it may have left the ISR
+	}
+	p.maybeFlush()
+	needsMarker := p.markerPending
+	p.mu.Unlock()
+	if needsMarker {
+		return p.appendEpochMarker(now)
+	}
+	return nil
+}
+
+// beginEpoch begins rec's epoch in the log, with the markers that it needs. The caller holds writeMu.
+func (p *Partition) beginEpoch(rec *metadata.Partition) error {
+	if err := p.log.BecomeLeader(rec.LeaderEpoch); err != nil {
+		return err
+	}
+	if partition.NeedsMarker(rec, p.log) {
+		if _, err := p.log.AppendMarker(rec.LeaderEpoch); err != nil {
+			return err
+		}
+	}
+	if rec.PromotionEpoch > 0 { // in every epoch, because an election may lose the markers of the previous one
+		return p.log.AbortImported(rec.LeaderEpoch)
+	}
+	return nil
+}
+
+// appendEpochMarker appends the epoch marker that a change of commit rule needs within a leader epoch.
+func (p *Partition) appendEpochMarker(now time.Time) error {
+	p.writeMu.Lock()
+	defer p.writeMu.Unlock()
+	p.mu.Lock()
+	leader := p.leader
+	p.mu.Unlock()
+	if leader == nil {
+		return nil
+	}
+	_, err := p.log.AppendMarker(leader.Epoch())
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	switch {
+	case err != nil:
+		p.fail(err)
+		return fmt.Errorf("partition %s in leader epoch %d: %w", p.id, leader.Epoch(), err)
+	case p.leader == leader:
+		p.markerPending = false
+		p.apply(leader.OnMarker(p.node.brokers(), p.log, now))
+		p.notifyFollowers()
+	}
+	return nil
+}
+
+// maybeFlush queues an fsync if this is a follower with disk durability and unflushed records. The caller holds mu.
+func (p *Partition) maybeFlush() {
+	if p.role == partition.RoleFollow && p.condition() < failed && partition.Position(p.rec, p.log) < p.log.EndOffset() {
+		p.node.flush(p)
+	}
+}
+
+// becomeLeader creates the leader state. epochStart is the end of the log before the epoch marker. The caller holds mu and writeMu.
+func (p *Partition) becomeLeader(rec *metadata.Partition, epochStart int64, now time.Time) {
+	l, e := partition.NewLeader(p.me, p.be, rec, epochStart, p.node.brokers(), p.log, p.opt, now)
+	p.leader = l
+	p.log.SetHighWatermark(l.HighWatermark())
+	p.log.SetSafePoint(l.SafePoint(p.log))
+	p.apply(e)
+	p.notifyLeadership()
+	p.notify()
+	p.txns = txnState{}
+	if (rec.LossEpoch > 0 || len(rec.Lost) > 0) && p.log.HasOpenTxns() {
+		p.node.orphansFound()
+	}
+	if p.slog.Enabled(context.Background(), slog.LevelDebug) {
+		p.logger().Debug(logmsg.Leading, "leaderEpoch", rec.LeaderEpoch, "epochStart", l.StartOffset(), "highWatermark", l.HighWatermark(),
+			"isr", rec.ISR)
+	}
+}
+
+// stepDown leaves the current role. The caller holds mu.
+func (p *Partition) stepDown(to partition.Role) {
+	if p.leader != nil {
+		if p.acks != nil {
+			p.acks.steady.Interrupt(p.node.now(), leaderView{p})
+		}
+		p.leader = nil
+		p.endTransfer()
+		p.node.resigned()
+	}
+	p.role = to
+	p.log.SetSafePoint(0) // valid for one leader epoch only
+	p.fetch = fetchState{}
+	p.reportPending, p.markerPending = false, false
+	if p.acks != nil {
+		p.acks.reset()
+	}
+	p.waits.Fail(partition.ErrNotLeader, finish)
+	p.notify()
+	p.notifyLogStartWaiters()
+}
