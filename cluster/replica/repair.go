@@ -56,7 +56,7 @@ func (m *Manager) queueRepair(rec *metadata.Partition, s *damagedLog, reason str
 	m.periodic.addDamaged(id, s)
 	if !damageApplied(rec, m.opt.NodeID) {
 		m.opt.Logger.Warn("replica damaged: repairing it from its leader", "partition", id.String(), "reason", reason)
-		m.damage(id)
+		m.damage(id, reason)
 	}
 	if s.found == nil {
 		return
@@ -147,7 +147,7 @@ func (m *Manager) OnDamage(l *logstore.Log, reason string) {
 // reportDamage reports to the controller that the log of a running replica is damaged.
 func (m *Manager) reportDamage(p *Partition, reason string) {
 	p.logger().Warn("replica damaged: repairing it from its leader", "reason", reason)
-	m.damage(p.id)
+	m.damage(p.id, reason)
 }
 
 // rejoinIfRecorded lets a running replica fetch and report again once the metadata records its damage. It keeps its log: the leader
@@ -158,7 +158,7 @@ func (m *Manager) rejoinIfRecorded(p *Partition) {
 	}
 	p.log.Repaired()
 	p.mu.Lock()
+	defer p.mu.Unlock()
 	p.failed = nil
-	p.mu.Unlock()
-	m.session.clearDamage(p.id)
+	p.repairing = m.session.clearDamage(p.id)
 }

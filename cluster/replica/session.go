@@ -17,7 +17,7 @@ type sessionQueue struct {
 
 	// mu is a leaf lock.
 	mu      sync.Mutex
-	damaged map[record.PartitionID]int32 // until the repair: the partition epoch at which the damage was found
+	damaged map[record.PartitionID]foundDamage // until the repair begins
 	missing map[record.PartitionID]metadata.Contradiction
 	certify map[certKey]metadata.Certification
 	finish  map[record.PartitionID]metadata.Finish
@@ -47,6 +47,11 @@ type SessionNews struct {
 	Unrepaired []record.PartitionID
 }
 
+type foundDamage struct {
+	since  int32 // the partition epoch at which it was found
+	reason string
+}
+
 type certKey struct {
 	id     record.PartitionID
 	broker int32
@@ -61,8 +66,8 @@ func (m *Manager) DrainSession() SessionNews {
 	q := &m.session
 	q.mu.Lock()
 	defer q.mu.Unlock()
-	for id, since := range q.damaged {
-		if m.damageRecordedSince(id, since) {
+	for id, d := range q.damaged {
+		if m.damageRecordedSince(id, d.since) {
 			continue // already in the metadata; awaiting repair
 		}
 		n.Damaged = append(n.Damaged, id)
@@ -135,7 +140,7 @@ func (m *Manager) ready(h metadata.LeaderTransfer) {
 }
 
 // damage queues a damage report and discards any queued election report for the partition.
-func (m *Manager) damage(id record.PartitionID) {
+func (m *Manager) damage(id record.PartitionID, reason string) {
 	since := int32(-1)
 	if rec := m.record(id); rec != nil {
 		since = rec.PartitionEpoch
@@ -143,10 +148,10 @@ func (m *Manager) damage(id record.PartitionID) {
 	q := &m.session
 	q.mu.Lock()
 	if q.damaged == nil {
-		q.damaged = make(map[record.PartitionID]int32)
+		q.damaged = make(map[record.PartitionID]foundDamage)
 	}
 	if _, known := q.damaged[id]; !known {
-		q.damaged[id] = since
+		q.damaged[id] = foundDamage{since: since, reason: reason}
 	}
 	delete(q.reports, id)
 	q.mu.Unlock()
@@ -156,9 +161,9 @@ func (m *Manager) damage(id record.PartitionID) {
 // damageRecorded reports whether the metadata records damage that is not yet repaired.
 func (m *Manager) damageRecorded(id record.PartitionID) bool {
 	m.session.mu.Lock()
-	since, found := m.session.damaged[id]
+	d, found := m.session.damaged[id]
 	m.session.mu.Unlock()
-	return found && m.damageRecordedSince(id, since)
+	return found && m.damageRecordedSince(id, d.since)
 }
 
 // damageRecordedSince reports whether the metadata records the damage found at partition epoch since, rather than an earlier one. That
@@ -174,10 +179,13 @@ func (m *Manager) damageRecordedSince(id record.PartitionID, since int32) bool {
 	return rec.Member(m.opt.NodeID).JoinPE > since
 }
 
-func (q *sessionQueue) clearDamage(id record.PartitionID) {
+// clearDamage ends a damage report, and returns its reason.
+func (q *sessionQueue) clearDamage(id record.PartitionID) string {
 	q.mu.Lock()
 	defer q.mu.Unlock()
+	reason := q.damaged[id].reason
 	delete(q.damaged, id)
+	return reason
 }
 
 // forget drops what was queued for a replica that this node no longer hosts.

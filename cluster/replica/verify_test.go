@@ -140,6 +140,7 @@ func TestReportsDamageUntilRecordShowsIt(t *testing.T) {
 	b.replay(100)
 	require.Empty(t, b.m.DrainSession().Damaged)
 	require.Equal(t, int32(-1), w.head().Leader, "it still waits for a leader")
+	require.Equal(t, "a scrub found it", b.m.States()[0].Damaged, "operators see it until the repair")
 }
 
 func TestVerifiedReadEndsWithAWholeBatch(t *testing.T) {
@@ -195,4 +196,15 @@ func TestReportsSecondDamage(t *testing.T) {
 	b.replay(100)
 	require.EqualValues(t, 3, b.part().log.EndOffset())
 	require.EqualValues(t, -1, w.head().Member(2).Cert, "its leader spoke of the log before the second damage")
+	require.Equal(t, "another scrub found more", b.m.States()[0].Damaged)
+
+	x.broken() // its response was never taken
+	w.replayAll()
+	for range 3 {
+		b.round(1)
+		a.heartbeat()
+		w.replayAll()
+	}
+	require.GreaterOrEqual(t, w.head().Member(2).Cert, int64(0))
+	require.Empty(t, b.m.States()[0].Damaged)
 }
