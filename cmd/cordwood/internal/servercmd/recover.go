@@ -72,15 +72,18 @@ func recoverCluster(ctx context.Context, a *cli.App, dir string, accepted int) (
 
 // printPartitions prints a truncated list of partitions.
 func printPartitions(a *cli.App, what string, names []string) {
+	if len(names) > 0 {
+		fmt.Fprintf(a.Out, "%s %s: %s\n", cli.Count(len(names), "partition"), what, shortList(names))
+	}
+}
+
+// shortList joins the first names, and counts the rest.
+func shortList(names []string) string {
 	const maxShown = 20
-	if len(names) == 0 {
-		return
+	if len(names) <= maxShown {
+		return strings.Join(names, ", ")
 	}
-	more := ""
-	if len(names) > maxShown {
-		more = fmt.Sprintf(" and %d more", len(names)-maxShown)
-	}
-	fmt.Fprintf(a.Out, "%s %s: %s%s\n", cli.Count(len(names), "partition"), what, strings.Join(names[:min(len(names), maxShown)], ", "), more)
+	return fmt.Sprintf("%s and %d more", strings.Join(names[:maxShown], ", "), len(names)-maxShown)
 }
 
 // acceptLoss makes the operator confirm the number of partitions that may lose records.

@@ -51,6 +51,7 @@ func reset(ctx context.Context, a *cli.App, dir string, yes bool) error {
 		return fmt.Errorf("lock %s: %w", dir, err)
 	}
 	defer func() { _ = lock.Close() }()
+	warnOfOnlyCopies(a, disk, dir)
 	if err := a.Confirm(ctx, yes, fmt.Sprintf("deleting %s in %s", about, dir)); err != nil {
 		return err
 	}

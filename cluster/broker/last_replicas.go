@@ -1,0 +1,31 @@
+package broker
+
+import (
+	"fmt"
+	"slices"
+
+	"cordwood/cluster/controller"
+	"cordwood/logstore"
+	"cordwood/logstore/vfs"
+)
+
+// LastReplicas returns the partitions of a stopped node that, by its own metadata, have no other replica in their ISR or ELR.
+func LastReplicas(dataDir string) (names []string, err error) {
+	owner, err := logstore.ReadOwner(vfs.OS{}, dataDir)
+	if err != nil {
+		return nil, err
+	}
+	image, err := controller.StoredImage(dataDir)
+	if err != nil {
+		return nil, err
+	}
+	isOther := func(id int32) bool { return id != owner.NodeID }
+	for t := range image.Topics() {
+		for i, p := range t.Partitions {
+			if p.IsReplica(owner.NodeID) && !slices.ContainsFunc(slices.Concat(p.ISR, p.ELR), isOther) {
+				names = append(names, fmt.Sprintf("%s/%d", t.Name, i))
+			}
+		}
+	}
+	return names, nil
+}

@@ -1,0 +1,38 @@
+//go:build integration
+
+package loops
+
+import (
+	"os"
+	"path/filepath"
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"cordwood/integration/harness"
+	"cordwood/integration/internal/e2e"
+)
+
+func TestResetNamesWhatNoOtherNodeHas(t *testing.T) {
+	e2e.Parallel(t)
+	c := e2e.Start(t, 3, harness.Options{})
+	c.CreateTopic("replicated", 1)
+	c.CreateTopicOn("single", [][]int32{{2}, {1}})
+	c.AwaitInSync("replicated")
+	c.AwaitMetadata()
+	require.NoError(t, c.Kill())
+	warnings := func(n *harness.Node) string {
+		out := e2e.At(t).CLI("node", "reset", "--yes", "--data", n.DataDir()).RequireExit(0)
+		require.NoDirExists(t, filepath.Join(n.DataDir(), "replicated-0"))
+		return out.Stderr
+	}
+
+	require.NoError(t, os.Mkdir(filepath.Join(c.Node(1).DataDir(), "old-0.id-stray"), 0o755))
+	require.Equal(t, "warning: by this node's metadata, no other replica is in sync for 1 partition: single/1\n"+
+		"warning: stray directories are not replicated: old-0.id-stray\n", warnings(c.Node(1)))
+
+	require.NoError(t, os.Truncate(filepath.Join(c.Node(2).DataDir(), "raft", "raft.db"), 10000))
+	require.Contains(t, warnings(c.Node(2)), "warning: it is unknown whether other nodes have this node's partitions")
+
+	require.Empty(t, warnings(c.Node(3)))
+}
