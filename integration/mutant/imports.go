@@ -50,6 +50,7 @@ var Imports = []Mutant{
 	}},
 	{"importShowsFillers", "consumers get the empty batches of an import", []Edit{
 		{logstore, `below > 0 && l.EpochAt(offset) < below`, `below < 0`},
+		{logstore, `s.hasEmpty || h.Count == 0`, `false`}, // either check alone hides them
 	}},
 
 	// Producer state.
