@@ -39,7 +39,8 @@ var planted = []struct {
 	{"healthy", "all", nil, ""},
 	{"ackEarly", "kill,isolate", lost, ""},
 	{"countsSent", "isolate,halves", lost, ""},
-	{"truncToHW", "killall", lost, "--period 2s"}, // nodes remember the watermark from before the kill
+	// A follower must be elected before it has fetched again what it truncated, which on loopback takes no time.
+	{"truncToHW", "killall", lost, "--period 2s --round-trip 50ms"},
 	{"offByOne", "kill,elect", []history.Kind{history.AckOffset}, ""},
 	// These append a record twice only if its leader changed after copying it but before acknowledging it, or if the answer was
 	// late.
