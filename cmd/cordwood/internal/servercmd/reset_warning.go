@@ -9,7 +9,7 @@ import (
 	"cordwood/logstore/vfs"
 )
 
-// warnOfOnlyCopies names what a reset may delete for good. It never prevents the reset, which is the remedy for unreadable metadata.
+// warnOfOnlyCopies names what a reset may delete permanently. It never prevents the reset, which is the remedy for unreadable metadata.
 func warnOfOnlyCopies(a *cli.App, disk vfs.FS, dir string) {
 	warn := func(format string, args ...any) {
 		fmt.Fprintln(a.Err, "warning:", cli.Visible(fmt.Sprintf(format, args...)))
