@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"math"
 	"time"
 
 	"cordwood/fsm/metadata"
@@ -49,6 +50,17 @@ type copyPace struct {
 	owed   int64     // bytes to wait for
 	hw     int64     // the leader's high watermark in the last response; 0 before the first
 	credit int64     // offsets that were produced during the copy and have not been fetched for free yet
+	shift  float64   // fraction by which the wait after the next response is lengthened, or shortened if negative
+}
+
+// newCopyPace returns the pace of a partition's copy to a node.
+//
+// A balance starts several copies at once and at equal rates, so they would fetch in lockstep, and their batches would arrive as one
+// burst. Each therefore shifts its schedule once, by up to half a wait either way, which leaves the average rate unchanged. Multiples of
+// the golden ratio spread any run of consecutive partitions evenly.
+func newCopyPace(id record.PartitionID, node int32) *copyPace {
+	_, phase := math.Modf((float64(id.Topic[0])+float64(id.Partition))*math.Phi + float64(node)/4)
+	return &copyPace{shift: phase - 0.5}
 }
 
 // delay returns how long the next fetch has to wait. The first one is paid for in advance, or small replicas would never wait.
@@ -69,6 +81,7 @@ func (c *copyPace) fetched(bytes, start, end, hw int64, now time.Time) {
 	if offsets := end - start; offsets > 0 && end < hw {
 		free := min(c.credit, offsets)
 		c.credit -= free
-		c.owed = int64(float64(bytes) * float64(offsets-free) / float64(offsets))
+		c.owed = int64(float64(bytes) * float64(offsets-free) / float64(offsets) * (1 + c.shift))
+		c.shift = 0
 	}
 }

@@ -5,6 +5,8 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+
+	"cordwood/logstore/record"
 )
 
 // TestPacedCopyTakesBacklogOverRate copies records of 1 KiB while the partition is written to, also faster than the rate.
@@ -27,5 +29,24 @@ func TestPacedCopyTakesBacklogOverRate(t *testing.T) {
 		}
 		want, firstWait := float64(c.backlog*recordBytes)/rate, float64(c.perSecond*recordBytes)/rate*fetchBytes/rate
 		require.InDelta(t, want+firstWait, now.Sub(began).Seconds(), want/20, "%+v", c)
+	}
+}
+
+func TestCopiesThatStartTogetherFetchApart(t *testing.T) {
+	const batchBytes, period = 1 << 20, time.Second / 16
+	limit, now := copyLimit{rate: 16 * batchBytes}, time.Unix(1000, 0)
+	var waits []time.Duration
+	for partition := range int32(4) {
+		pace := newCopyPace(record.PartitionID{Partition: partition}, 4)
+		pace.fetched(batchBytes, 0, 1, 100, now)
+		wait := pace.delay(limit, batchBytes, now)
+		require.LessOrEqual(t, (wait - period).Abs(), period/2)
+		for _, other := range waits {
+			require.Greater(t, (wait - other).Abs(), period/8)
+		}
+		waits = append(waits, wait)
+
+		pace.fetched(batchBytes, 1, 2, 100, now)
+		require.Equal(t, period, pace.delay(limit, batchBytes, now), "only one wait is shifted")
 	}
 }

@@ -215,7 +215,7 @@ func (f *fetcher) ready(fo *fetchedPartition, now time.Time, throttleDelay time.
 	}
 	if limit, limited := f.m.copyLimit(fo.p.id); limited && !fo.notBefore.After(now) {
 		if fo.pace == nil {
-			fo.pace = &copyPace{}
+			fo.pace = newCopyPace(fo.p.id, f.m.opt.NodeID)
 		}
 		fo.notBefore = now.Add(fo.pace.delay(limit, f.m.opt.PieceBytes, now))
 	}
