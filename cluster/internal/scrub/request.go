@@ -176,6 +176,9 @@ func (s *Scrubber) finding(r *replicaScrub) dialect.ScrubFinding {
 	if r.log != nil {
 		f.Ranges = bounded(s.ranges(r.log))
 		f.Damaged, _ = r.log.Damaged()
+		if state, hosted := s.opt.Replicas.State(r.before.ID); hosted {
+			f.Damaged = cmp.Or(f.Damaged, state.Damaged) // the log forgets its damage when the repair begins
+		}
 		if err := r.log.CheckProducerState(); err != nil && len(f.Ranges) == 0 {
 			f.Damaged = cmp.Or(f.Damaged, err.Error())
 		}

@@ -20,9 +20,10 @@ import (
 	"cordwood/logstore/record"
 )
 
-// Repairs is the part of replica.Manager that repairs damaged ranges.
+// Repairs is the part of replica.Manager that reports and repairs damage.
 type Repairs interface {
 	DamagedRanges(log *logstore.Log) []partition.DamagedRange
+	State(id record.PartitionID) (partition.PartitionState, bool)
 	GiveUp(ctx context.Context, id record.PartitionID, from, end int64) ([]metadata.LostRange, error)
 	RepairCounts() (ranges, bytes int64)
 }
