@@ -1,7 +1,9 @@
 package servercmd
 
 import (
+	"cmp"
 	"fmt"
+	"path/filepath"
 	"strings"
 
 	"cordwood/cluster/broker"
@@ -28,6 +30,13 @@ func warnOfOnlyCopies(a *cli.App, disk vfs.FS, dir string) {
 	if len(strays) > 0 {
 		warn("stray directories are not replicated: %s", shortList(strays))
 	}
+	setAside, err := setAsideDirectories(disk, dir)
+	if err != nil {
+		warn("it is unknown whether this node has set-aside segments: %v", err)
+	}
+	if len(setAside) > 0 {
+		warn("set-aside segments are not replicated: %s", shortList(setAside))
+	}
 }
 
 func strayDirectories(disk vfs.FS, dir string) (names []string, err error) {
@@ -38,4 +47,22 @@ func strayDirectories(disk vfs.FS, dir string) (names []string, err error) {
 		}
 	}
 	return names, err
+}
+
+// setAsideDirectories returns paths relative to dir. It continues after an unreadable partition, and returns the first error.
+func setAsideDirectories(disk vfs.FS, dir string) (paths []string, err error) {
+	partitions, err := disk.ReadDir(dir)
+	for _, p := range partitions {
+		if !p.IsDir() {
+			continue
+		}
+		entries, readErr := disk.ReadDir(filepath.Join(dir, p.Name()))
+		err = cmp.Or(err, readErr)
+		for _, e := range entries {
+			if strings.HasPrefix(e.Name(), "cordwood-aside-") {
+				paths = append(paths, filepath.Join(p.Name(), e.Name()))
+			}
+		}
+	}
+	return paths, err
 }
