@@ -9,7 +9,8 @@ import (
 	"cordwood/logstore/vfs"
 )
 
-// LastReplicas returns the partitions of a stopped node that, by its own metadata, have no other replica in their ISR or ELR.
+// LastReplicas returns the partitions of a stopped node that, by its own metadata, have no other replica in their ISR.
+// The ELR does not count: it lacks what was acknowledged with acks=1 since it left the ISR.
 func LastReplicas(dataDir string) (names []string, err error) {
 	owner, err := logstore.ReadOwner(vfs.OS{}, dataDir)
 	if err != nil {
@@ -22,7 +23,7 @@ func LastReplicas(dataDir string) (names []string, err error) {
 	isOther := func(id int32) bool { return id != owner.NodeID }
 	for t := range image.Topics() {
 		for i, p := range t.Partitions {
-			if p.IsReplica(owner.NodeID) && !slices.ContainsFunc(slices.Concat(p.ISR, p.ELR), isOther) {
+			if p.IsReplica(owner.NodeID) && !slices.ContainsFunc(p.ISR, isOther) {
 				names = append(names, fmt.Sprintf("%s/%d", t.Name, i))
 			}
 		}

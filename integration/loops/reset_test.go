@@ -44,18 +44,22 @@ func TestResetNamesTheLastOfAnISRAndSetAsideSegments(t *testing.T) {
 	c := e2e.Start(t, 3, harness.Options{})
 	last, stale := c.Node(1), c.Node(2)
 	c.CreateTopicOn("shrunk", [][]int32{{1, 2}}, "min.insync.replicas=1")
+	c.CreateTopicOn("with-elr", [][]int32{{1, 2}}, "min.insync.replicas=2")
 	c.CreateTopicOn("cut", [][]int32{{1}})
 	c.Send("cut", 0, "first")
 	require.NoError(t, last.Kill())
 	require.NoError(t, os.Truncate(filepath.Join(last.DataDir(), "cut-0", "00000000000000000000.log"), 30))
 	e2e.StartNode(t, last)
 	c.AwaitInSync("shrunk")
+	c.AwaitInSync("with-elr")
 	c.AwaitInSync("cut")
 	require.NoError(t, stale.Kill())
-	e2e.AwaitPartitions(t, last, "shrunk", time.Minute, "an ISR of one", func(p client.Partition) bool { return len(p.ISR) == 1 })
+	for _, topic := range []string{"shrunk", "with-elr"} {
+		e2e.AwaitPartitions(t, last, topic, time.Minute, "an ISR of one", func(p client.Partition) bool { return len(p.ISR) == 1 })
+	}
 	require.NoError(t, c.Kill())
 
 	out := e2e.At(t).CLI("node", "reset", "--yes", "--data", last.DataDir()).RequireExit(0)
-	require.Equal(t, "warning: by this node's metadata, no other replica is in sync for 2 partitions: cut/0, shrunk/0\n"+
+	require.Equal(t, "warning: by this node's metadata, no other replica is in sync for 3 partitions: cut/0, shrunk/0, with-elr/0\n"+
 		"warning: set-aside segments are not replicated: cut-0/cordwood-aside-0-1\n", out.Stderr)
 }
