@@ -37,6 +37,11 @@ func TestScrubReportsAReplicaUntilItIsRepaired(t *testing.T) {
 	})
 	require.Equal(t, client.ScrubDamaged, view.Nodes[1].Verdict)
 
+	require.NoError(t, damaged.Kill())
+	e2e.StartNode(t, damaged)
+	c.CLIf("cluster scrub orders -o json --timeout 5s").DecodeJSON(&view)
+	require.Equal(t, client.ScrubUnknown, view.Nodes[1].Verdict, "a restart forgets the damage, but proves no repair")
+
 	e2e.StartNode(t, intact)
 	c.AwaitInSync("orders")
 	c.AwaitMetadata()

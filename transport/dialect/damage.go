@@ -63,6 +63,8 @@ type ScrubFinding struct {
 	GivenUp   []OffsetRange  `json:"givenUp,omitempty"` // since the scrub was requested; a bounded list
 	Damaged   string         `json:"damaged,omitempty"` // why the end of the log is in doubt
 	Error     string         `json:"error,omitempty"`   // why it was not read completely
+
+	Uncertified bool `json:"uncertified,omitempty"` // it may lack records that it has acknowledged; counts as unread
 }
 
 // RepairBlocker is why a damaged range is not repaired yet.

@@ -159,7 +159,7 @@ func (s *Scrubber) ScrubStatus(id string) (dialect.ScrubStatus, error) {
 		switch f := s.finding(&r.replicas[i]); {
 		case len(f.Ranges)+len(f.GivenUp) > 0 || f.Damaged != "":
 			damaged = append(damaged, f)
-		case f.Error != "":
+		case f.Error != "" || f.Uncertified:
 			unread = append(unread, f)
 		case f.Found+f.Rebuilt > 0:
 			repaired = append(repaired, f)
@@ -183,10 +183,14 @@ func (s *Scrubber) finding(r *replicaScrub) dialect.ScrubFinding {
 			f.Damaged = cmp.Or(f.Damaged, err.Error())
 		}
 	}
-	rec := s.opt.Image().Partition(r.before.ID) // after the ranges: a loss is in the metadata before its range ends
+	image := s.opt.Image() // after the ranges: a loss is in the metadata before its range ends
+	rec := image.Partition(r.before.ID)
 	if rec == nil {
 		return dialect.ScrubFinding{} // the topic was deleted
 	}
+	// Valid bytes do not prove a complete log. Certification does, and unlike the report of damage it survives a restart.
+	shouldBeComplete := rec.IsReplica(s.opt.NodeID) && !rec.Copying(s.opt.NodeID)
+	f.Uncertified = shouldBeComplete && !metadata.Trusted(rec, s.opt.NodeID, image.Broker)
 	for _, lost := range rec.Lost {
 		if !slices.Contains(r.before.Lost, lost) {
 			f.GivenUp = append(f.GivenUp, dialect.OffsetRange{From: lost.From, End: lost.End})
