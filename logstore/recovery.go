@@ -135,6 +135,11 @@ func (l *Log) openFound(f *Found, plan RecoveryPlan) (err error) {
 	if !f.clean { // what the previous process wrote may be in memory only
 		l.dirty.epochs = l.dirty.epochs || len(f.onDisk) > 0
 		l.dirty.dirEntries = true
+		removed, err := l.truncateSnapshots(end)
+		if err != nil {
+			return err
+		}
+		truncating = truncating || removed
 	}
 	if truncating {
 		if err := l.endTruncation(segs[len(segs)-1]); err != nil {
@@ -168,6 +173,20 @@ func (l *Log) openFound(f *Found, plan RecoveryPlan) (err error) {
 		return err
 	}
 	return nil
+}
+
+// truncateSnapshots removes the producer snapshots of a lost tail. If there were any, the caller must call endTruncation: otherwise a
+// power loss could restore one after other batches have taken its offsets.
+func (l *Log) truncateSnapshots(end int64) (removed bool, err error) {
+	aboveEnd := func(offset int64) bool { return offset > end }
+	offsets, err := l.snapshots()
+	if err != nil || !slices.ContainsFunc(offsets, aboveEnd) {
+		return false, err
+	}
+	if err := l.beginTruncation(); err != nil {
+		return false, err
+	}
+	return true, l.removeSnapshots(aboveEnd)
 }
 
 // openDamage returns the segments in which the inspection or an earlier process has found damage.
