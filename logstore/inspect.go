@@ -438,7 +438,7 @@ func (f *Found) scanOne(i int, recoveryPoint int64) error {
 		if at.offset == f.state.start {
 			before = f.state.startEpoch
 		}
-		r := scanSegment(file, at.pos, s.size, at.offset, f.gapsBelow, before)
+		r := scanSegment(file, s, at, f.gapsBelow, before)
 		if r.kind == corruptUnreadable && !isUnreadable(r.err) {
 			return fmt.Errorf("scan segment %s: %w", segmentPath(f.path, s.base, logSuffix), r.err)
 		}

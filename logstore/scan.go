@@ -119,16 +119,18 @@ func (s *scanResult) rejectLast() {
 	s.kind = corruptOrder
 }
 
-// scanSegment checks every batch of r in [pos, size): length, checksum, order. Offsets must continue from end without a gap, except
+// scanSegment checks every batch of r after a boundary: length, checksum, order. Offsets must continue without a gap, except
 // below gapsBelow, where compaction may have removed some. No batch may have an epoch older than epoch.
-func scanSegment(r io.ReaderAt, pos, size, end, gapsBelow int64, epoch int32) scanResult {
-	s := scanResult{pos: pos, end: end, last: epoch}
+func scanSegment(r io.ReaderAt, seg foundSegment, from boundary, gapsBelow int64, epoch int32) scanResult {
+	s := scanResult{pos: from.pos, end: from.offset, last: epoch}
 	buf := getBuf(chunkSize)
 	defer putBuf(buf)
-	win := window{r: r, buf: (*buf)[:chunkSize], size: size}
-	for s.pos < size {
+	win := window{r: r, buf: (*buf)[:chunkSize], size: seg.size}
+	for s.pos < seg.size {
 		h, kind, err := checkBatch(&win, s.pos)
-		if kind == corruptNone && (h.BaseOffset < s.end || h.LeaderEpoch < s.last || h.BaseOffset > s.end && s.end >= gapsBelow) {
+		outOfOrder := h.BaseOffset < s.end || h.LeaderEpoch < s.last
+		leavesGap := h.BaseOffset > s.end && s.end >= gapsBelow
+		if kind == corruptNone && (outOfOrder || leavesGap || !fitsSegment(&h, seg.base)) {
 			kind = corruptOrder
 		}
 		if kind != corruptNone {

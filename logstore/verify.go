@@ -62,6 +62,11 @@ func continues(h *record.Header, offset, gapsBelow int64) bool {
 	return h.BaseOffset == offset || h.BaseOffset > offset && h.BaseOffset <= gapsBelow
 }
 
+// fitsSegment reports whether a segment with that base offset can hold the batch. Its indexes store offsets in 32 bits.
+func fitsSegment(h *record.Header, base int64) bool {
+	return h.BaseOffset >= base && h.BaseOffset-base <= math.MaxInt32
+}
+
 // atEnd reports whether the segment has neither bytes nor offsets after a boundary.
 func (c *verifier) atEnd(at boundary) bool {
 	return at.pos >= c.win.size && (at.offset >= c.end || at.offset < c.gapsBelow)
@@ -77,7 +82,7 @@ func (c *verifier) header(pos int64) (record.Header, error) {
 	if err != nil {
 		return h, err
 	}
-	inSegment := h.BaseOffset >= c.base && h.BaseOffset-c.base <= math.MaxInt32 && (c.end == record.NoOffset || h.EndOffset() <= c.end)
+	inSegment := fitsSegment(&h, c.base) && (c.end == record.NoOffset || h.EndOffset() <= c.end)
 	epoch := c.epochs.at(h.LastOffset())
 	epochMatches := h.LeaderEpoch == epoch || epoch == record.NoEpoch || h.LastOffset() < c.epochsFrom
 	if !inSegment || !epochMatches {
