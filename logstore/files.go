@@ -35,6 +35,7 @@ const (
 	stateFile       = "cordwood-state"
 	truncationFile  = "cordwood-cut"               // exists during a truncation: see beginTruncation
 	lossyFile       = "cordwood-lossy" + tmpSuffix // see Found.Postpone; opening the log removes it
+	forkFile        = "cordwood-fork"              // see Fork
 	damageFile      = "cordwood-damage"
 	resumeFile      = "cordwood-resume"
 	scrubFile       = "cordwood-scrub"

@@ -35,6 +35,7 @@ type Found struct {
 	gapsBelow   int64           // Kafka's compaction may have left offset gaps below this
 	topicIDLost bool            // partition.metadata is missing or corrupt; the id comes from `hosted`
 	hosted      bool            // Cordwood created the log, so its own files are complete
+	forked      bool            // the directory has a forkFile
 	clean       bool            // end offset and size match the clean shutdown record
 	// stateLost is set if cordwood-state is missing, corrupt or older than the checkpoint. state is then a fallback that hides no
 	// record.
@@ -150,6 +151,7 @@ func (f *Found) listSegments() error {
 			return fmt.Errorf("%s: %w", path.Join(f.path, e.Name()), errSwap)
 		}
 		f.postponedLossy = f.postponedLossy || e.Name() == lossyFile
+		f.forked = f.forked || e.Name() == forkFile
 		base, ok := parseSegmentName(e.Name(), logSuffix)
 		if !ok {
 			continue

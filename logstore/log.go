@@ -108,6 +108,7 @@ type Log struct {
 	// flushed is the offset below which everything is on stable storage.
 	flushed    atomic.Int64
 	damaged    atomic.Pointer[string]
+	fork       atomic.Pointer[record.Fork] // see Fork
 	closed     atomic.Bool
 	registered atomic.Bool // opened completely, and added to the directory
 	finalized  atomic.Bool // a clean shutdown has begun: no more changes

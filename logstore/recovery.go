@@ -22,6 +22,7 @@ func (f *Found) Open(cfg LogConfig, plan RecoveryPlan) (*Log, error) {
 	}
 	l := newLog(f.dir, f.path, f.tp, f.ID, cfg)
 	l.state.Store(&f.state)
+	l.fork.Store(f.readFork())
 	if err := l.openFound(f, plan); err != nil {
 		return nil, l.wrapErr("open", err)
 	}

@@ -175,6 +175,15 @@ func (d *Dir) KeepMarks() error {
 	return d.saveMarks(keepAge)
 }
 
+// ForgetMarks durably drops the marks of all nodes. Those of a lost history would make nodes of the present one look rolled back.
+func (d *Dir) ForgetMarks() error {
+	d.marks.mu.Lock()
+	d.marks.current.Nodes = nil
+	d.marks.stale = true
+	d.marks.mu.Unlock()
+	return d.KeepMarks()
+}
+
 // adoption is the content of adopt.json: an operator's request to accept a restored directory. It is bound to the directory's
 // identity and age, so it does not cover another copy or a later rollback.
 type adoption struct {

@@ -156,7 +156,7 @@ func New(opt Options) (*Broker, error) {
 // flushes the logs and marks the directory clean. An error is the cause of an unrequested stop.
 func (b *Broker) Run(ctx context.Context) error {
 	err := b.run(ctx)
-	for errors.Is(err, controller.ErrRejoin) {
+	for errors.Is(err, controller.ErrRejoin) || errors.Is(err, controller.ErrRecheck) {
 		again, newErr := New(b.opt)
 		if newErr != nil {
 			return newErr
@@ -166,7 +166,8 @@ func (b *Broker) Run(ctx context.Context) error {
 	return err
 }
 
-// run is Run, but returns controller.ErrRejoin if the data directory has become that of a new node.
+// run is Run, but returns controller.ErrRejoin if the data directory has become that of a new node, and controller.ErrRecheck if
+// it is about to.
 func (b *Broker) run(ctx context.Context) error {
 	if err := b.open(ctx); err != nil {
 		if ctx.Err() != nil {

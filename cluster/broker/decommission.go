@@ -51,7 +51,7 @@ func (b *Broker) retire() error {
 
 // controllerFailed receives the error after which this process must stop.
 func (b *Broker) controllerFailed(err error) {
-	if errors.Is(err, controller.ErrRetired) {
+	if errors.Is(err, controller.ErrRetired) || errors.Is(err, controller.ErrRecheck) {
 		b.end(err)
 		return
 	}

@@ -99,7 +99,7 @@ func (b *Broker) open(ctx context.Context) error {
 	case errors.As(err, &foreign):
 		return b.clusterError(err)
 	case errors.Is(err, controller.ErrRejoin):
-		if renewErr := b.dir.Renew(func() error { return controller.Forget(b.cfg.Node.DataDir) }); renewErr != nil {
+		if renewErr := b.renewDirectory(err); renewErr != nil {
 			return renewErr
 		}
 		return err

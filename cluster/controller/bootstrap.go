@@ -107,14 +107,14 @@ func (c *Controller) logAuthFailure(address string, err error) {
 	default:
 		message = "another node has a different cluster secret: check cluster.secret_file on both"
 	}
-	if _, ok := c.authLogLimit.Pass(address+message, time.Now()); ok {
+	if _, ok := c.logLimit.Pass(address+message, time.Now()); ok {
 		c.log.Log(c.ctx, level, message, "address", address, "err", err)
 	}
 }
 
 // probeAll probes the addresses in parallel and returns the responses that arrive in time.
 func (c *Controller) probeAll(ctx context.Context, addresses []string, q probeRequest) []probeResponse {
-	q.Version, q.ClusterName, q.ClusterID = probeVersion, c.opt.ClusterName, c.clusterID()
+	q = c.newProbe(q)
 	ctx, cancel := context.WithTimeout(ctx, probeTimeout)
 	defer cancel()
 	all := make([]*probeResponse, len(addresses))

@@ -57,8 +57,9 @@ type Controller struct {
 
 	leaders  leaderTracker
 	stepDown control.StepDown // used by the session loop of one term at a time
-	// authLogLimit rate-limits the logging of authentication failures, per peer.
-	authLogLimit    *loop.LogLimiter
+	history  historyTracker
+	// logLimit rate-limits the logging of persistent failures, per peer and kind.
+	logLimit        *loop.LogLimiter
 	leaderSuspected loop.Waker              // gossip reports the raft leader as dead
 	unreachable     atomic.Pointer[[]int32] // voters that do not respond to probes; nil while there is a leader
 }
@@ -71,12 +72,13 @@ func New(opt Options) (*Controller, error) {
 	}
 	c := &Controller{
 		opt: opt, log: opt.Logger, process: uuid.NewString(), slots: make(chan struct{}, maxProposals),
-		finished: loop.NewWaker(), leaderSuspected: loop.NewWaker(), authLogLimit: loop.NewLogLimiter(time.Minute),
+		finished: loop.NewWaker(), leaderSuspected: loop.NewWaker(), logLimit: loop.NewLogLimiter(time.Minute),
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.auth = newAuthenticator(&c.opt)
 	c.pendingFutures.stopping = c.ctx.Done()
 	c.machine = newMachine(fsm.Options{Publish: c.publish, Fatal: c.die}, time.Now)
+	c.machine.onApply = c.history.applied
 	c.metrics = newMetrics(c)
 	if opt.Registerer != nil {
 		if err := c.metrics.register(opt.Registerer); err != nil {
@@ -112,11 +114,15 @@ func (c *Controller) Start(ctx context.Context) error {
 			c.auth.observe(image)
 		}
 	}
+	if err := c.history.load(c.opt.DataDir, n.store); err != nil {
+		c.log.Warn("cannot read the whole history of raft's terms: an earlier rollback of other nodes may go undetected", "err", err)
+	}
 	s, err := openStream(c.auth, c.serveProbe, c.log)
 	if err != nil {
 		c.node = nil
 		return errors.Join(err, n.close())
 	}
+	s.checkPeer = c.checkPeer
 	if hasState {
 		last, voters, err := n.onDisk()
 		damaged := err
@@ -124,14 +130,14 @@ func (c *Controller) Start(ctx context.Context) error {
 			err = c.checkSoleVoter(ctx, s, voters)
 		}
 		if err == nil || damaged != nil && c.opt.Directory.Copied() {
-			err = c.checkRestore(ctx, s, restoreState{LastIndex: last, Voters: voters, Damaged: damaged, TermStarts: c.termStarts()})
+			err = c.checkRestore(ctx, s, restoreState{LastIndex: last, Voters: voters, Damaged: damaged})
 		}
 		if err != nil {
 			c.node = nil
 			return errors.Join(err, s.Close(), n.close())
 		}
 	}
-	if err := n.start(c.machine, s, addressProvider{c}); err != nil {
+	if err := n.start(c.machine, trackedLog{n.store, &c.history, c.refuseLeader}, s, addressProvider{c}); err != nil {
 		c.node = nil
 		return errors.Join(err, n.close())
 	}
@@ -144,6 +150,8 @@ func (c *Controller) Start(ctx context.Context) error {
 	c.run(c.watchCluster)
 	c.run(c.watchRetirement)
 	c.run(c.recordContacts)
+	c.run(c.saveHistory)
+	c.run(c.watchFork)
 	if !hasState {
 		c.run(c.bootstrapOrJoin)
 	}

@@ -15,11 +15,12 @@ import (
 type machine struct {
 	*fsm.FSM
 	now        func() time.Time
+	onApply    func([]*raft.Log)
 	progressAt atomic.Pointer[time.Time] // nil: idle
 }
 
 func newMachine(opt fsm.Options, now func() time.Time) *machine {
-	m := &machine{now: now}
+	m := &machine{now: now, onApply: func([]*raft.Log) {}}
 	opt.Progress = m.progressed
 	m.FSM = fsm.New(opt)
 	return m
@@ -42,5 +43,6 @@ func (m *machine) Apply(l *raft.Log) any { return m.ApplyBatch([]*raft.Log{l})[0
 func (m *machine) ApplyBatch(l []*raft.Log) []any {
 	m.progressed()
 	defer m.progressAt.Store(nil)
+	m.onApply(l)
 	return m.FSM.ApplyBatch(l)
 }

@@ -33,6 +33,8 @@ type probeRequest struct {
 	DirectoryID string        `json:"directoryId,omitempty"`
 	// Marks are the latest directory states that the leader has seen. Receivers store them for restore detection.
 	Marks []logstore.Mark `json:"marks,omitempty"`
+	// History requests the receiver's history.
+	History bool `json:"history,omitempty"`
 }
 
 // probeResponse is a node's own report of its state. Bootstrap and membership changes rely on it, never on gossip alone.
@@ -68,8 +70,8 @@ type probeResponse struct {
 	Bans []metadata.DirectoryBan `json:"bans,omitempty"`
 	// Roles are those of the node's configuration, which the controller may yet refuse.
 	Roles metadata.Roles `json:"roles,omitempty"`
-	// TermStarts are sent by the leader to a node that requests its own mark.
-	TermStarts []termStart `json:"termStarts,omitempty"`
+	// History is sent on request.
+	History history `json:"history,omitempty"`
 }
 
 func (a probeResponse) serverID() raft.ServerID { return serverID(a.NodeID, a.DirectoryID) }
@@ -122,6 +124,12 @@ func readProbeResponse(r io.Reader, clusterName string) (probeResponse, error) {
 	return a, nil
 }
 
+// newProbe adds this node's version and cluster to a request.
+func (c *Controller) newProbe(q probeRequest) probeRequest {
+	q.Version, q.ClusterName, q.ClusterID = probeVersion, c.opt.ClusterName, c.clusterID()
+	return q
+}
+
 // probe sends one probe to a raft port. It is bounded by ctx and handshakeTimeout.
 func (c *Controller) probe(ctx context.Context, hostPort string, q probeRequest) (probeResponse, error) {
 	ctx, cancel := context.WithTimeout(ctx, handshakeTimeout)
@@ -162,9 +170,9 @@ func (c *Controller) serveProbe(ctx context.Context, conn net.Conn) {
 	c.recordMarks(&q)
 	if q.NodeID != nil && !c.foreign(q.ClusterID) {
 		a.Mark, a.Ban = c.latestMark(*q.NodeID), c.banOf(q.DirectoryID)
-		if a.Leader == a.serverID() {
-			a.TermStarts = c.termStarts()
-		}
+	}
+	if q.History && !c.foreign(q.ClusterID) {
+		a.History = c.history.get()
 	}
 	if err := writeMessage(conn, a); err != nil {
 		c.log.Debug("failed to respond to a probe", "address", conn.RemoteAddr().String(), "err", err)

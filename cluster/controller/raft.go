@@ -13,8 +13,6 @@ import (
 	berrors "go.etcd.io/bbolt/errors"
 
 	"cordwood/cluster/controller/internal/raftstore"
-	"cordwood/fsm"
-	"cordwood/fsm/metadata"
 	"cordwood/logstore/vfs"
 )
 
@@ -95,14 +93,14 @@ func raftConfig(opt *Options, n *node) *raft.Config {
 }
 
 // start runs raft on an open store and stream.
-func (n *node) start(m raft.FSM, s *stream, addresses raft.ServerAddressProvider) error {
+func (n *node) start(m raft.FSM, log raft.LogStore, s *stream, addresses raft.ServerAddressProvider) error {
 	n.stream = s
 	n.contacts = newContactTracker(s, raft.NetworkTransportConfig{
 		Stream: s, MaxPool: 3, Timeout: raftRPCTimeout, Logger: n.config.Logger, ServerAddressProvider: addresses,
 		// Pipelining can leave a follower without entries until its leader restarts (hashicorp/raft 612).
 		MaxRPCsInFlight: 1,
 	})
-	cache, err := raft.NewLogCache(raftLogCache, n.store)
+	cache, err := raft.NewLogCache(raftLogCache, log)
 	if err != nil {
 		return fmt.Errorf("raft: %w", err)
 	}
@@ -204,36 +202,6 @@ func (n *node) onDisk() (last uint64, servers []raft.Server, err error) {
 		}
 	}
 	return max(last, end), servers, nil
-}
-
-// replayUntilLevel applies the stored snapshot and log to a scratch state machine, up to a metadata level or the end of the log. A search
-// for SetLevel would not do, since the log also holds rejected commands. Raft must not run yet.
-func (n *node) replayUntilLevel(level int32) (*metadata.Image, error) {
-	snapshots, err := n.snapshots.List()
-	if err != nil {
-		return nil, err
-	}
-	f, next := fsm.New(fsm.Options{}), uint64(1)
-	for _, s := range snapshots { // as raft does, use the newest one that is readable
-		if _, data, err := n.snapshots.Open(s.ID); err == nil && f.Restore(data) == nil {
-			next = s.Index + 1
-			break
-		}
-	}
-	last, err := n.store.LastIndex()
-	if err != nil {
-		return nil, err
-	}
-	for ; next <= last && f.Image().Level() < level; next++ {
-		var entry raft.Log
-		if err := n.store.GetLog(next, &entry); err != nil {
-			return nil, fmt.Errorf("read entry %d: %w", next, err)
-		}
-		if res, ok := f.Apply(&entry).(metadata.Result); ok && errors.Is(res.Err, fsm.ErrStopped) {
-			return nil, res.Err
-		}
-	}
-	return f.Image(), nil
 }
 
 // servers returns raft's newest configuration, committed or not.

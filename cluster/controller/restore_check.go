@@ -60,6 +60,9 @@ func (c *Controller) checkRestore(ctx context.Context, s *stream, f restoreState
 			return err
 		}
 		step, why := decideRestore(f)
+		if step == restoreFork {
+			return c.leaveHistory(&f)
+		}
 		if step != restoreWait && step != restoreYield {
 			c.unconfirmedCopy.Store(f.Copied && !f.countConfirmations().original)
 			return c.applyRestoreAction(step, why)
@@ -118,7 +121,7 @@ func (c *Controller) collectRestoreState(ctx context.Context, f *restoreState, d
 		return err
 	}
 	f.Self = c.self()
-	f.Responses = c.probeOwnMark(ctx, f.Voters)
+	f.Responses, f.Forked = c.splitForked(c.probeOwnMark(ctx, f.Voters))
 	join := joinSet(c.opt.Join)
 	joinsOnlyItself := len(join) == 1 && join[0] == c.opt.GossipAddress
 	noPeerConfigured := len(join) == 0 || joinsOnlyItself
@@ -146,8 +149,8 @@ func (c *Controller) rejoinFromCopy(ctx context.Context, damaged error) error {
 	return errors.Join(c.checkRestore(ctx, s, restoreState{Damaged: damaged}), s.Close())
 }
 
-// probeOwnMark requests this node's mark from all raft servers and gossip peers. It also probes this node's advertised address, to
-// detect a second process that runs on a copy of the directory.
+// probeOwnMark requests this node's mark, and their histories, from all raft servers and gossip peers. It also probes this node's
+// advertised address, to detect a second process that runs on a copy of the directory.
 func (c *Controller) probeOwnMark(ctx context.Context, servers []raft.Server) []probeResponse {
 	addresses := []string{c.opt.RaftAdvertise}
 	for _, s := range servers {
@@ -162,7 +165,8 @@ func (c *Controller) probeOwnMark(ctx context.Context, servers []raft.Server) []
 	slices.Sort(addresses)
 	ctx, cancel := context.WithTimeout(ctx, restoreProbeTimeout)
 	defer cancel()
-	responses := c.probeAll(ctx, slices.Compact(addresses), probeRequest{NodeID: &c.opt.NodeID, DirectoryID: c.opt.DirectoryID})
+	q := probeRequest{NodeID: &c.opt.NodeID, DirectoryID: c.opt.DirectoryID, History: true}
+	responses := c.probeAll(ctx, slices.Compact(addresses), q)
 	return slices.DeleteFunc(responses, func(a probeResponse) bool { return c.foreign(a.ClusterID) })
 }
 
@@ -200,11 +204,13 @@ func (c *Controller) latestMark(node int32) *logstore.Mark {
 	return nil
 }
 
-// marksOf returns the marks of the servers that responded.
-func marksOf(responses []probeResponse, servers []raft.Server) []logstore.Mark {
+// marksOf returns the marks of the servers that responded to a leader whose log ends at lastIndex. An index beyond that is of another
+// history, and its mark would make the node look rolled back after it has rejoined.
+func marksOf(responses []probeResponse, servers []raft.Server, lastIndex uint64) []logstore.Mark {
 	var marks []logstore.Mark
 	for _, a := range responses {
-		if a.CheckingRestore || !slices.ContainsFunc(servers, func(s raft.Server) bool { return s.ID == a.serverID() }) {
+		member := slices.ContainsFunc(servers, func(s raft.Server) bool { return s.ID == a.serverID() })
+		if a.CheckingRestore || !member || a.AppliedIndex > lastIndex {
 			continue
 		}
 		marks = append(marks, markOf(a))

@@ -35,10 +35,11 @@ const (
 	restoreNone     restoreAction = iota // not stale: start normally
 	restoreDistrust                      // use it, but trust no log in it until its leader has certified it
 	restoreRejoin                        // join as a new node, reusing the partition logs
-	restoreRefuse                        // another process uses the original, a recovery has banned it, or its history has forked
+	restoreRefuse                        // another process uses the original, or a recovery has banned it
 	restoreWait                          // probe again: voting now could lose committed entries
 	restoreRetired                       // it was decommissioned
 	restoreYield                         // adopted, but probe again: see awaitedVoters
+	restoreFork                          // rejoin, and trust no leader epoch from after the fork: see restore_fork.go
 )
 
 // restoreState is the input of decideRestore.
@@ -52,9 +53,8 @@ type restoreState struct {
 	LastIndex uint64          // of raft's log on disk
 	Voters    []raft.Server   // raft's newest configuration on disk
 	Seen      *logstore.Mark  // latest state of this directory that any peer has reported, or nil
-	Responses []probeResponse // of this round
-
-	TermStarts []termStart // of raft's log on disk
+	Responses []probeResponse // of this round, without Forked
+	Forked    []probeResponse // of the nodes with another history
 }
 
 // decideRestore decides whether a node may vote with its stored raft state, and returns the reason.
@@ -75,7 +75,7 @@ type restoreState struct {
 // A rollback in place goes undetected if no reachable peer holds a later mark. Waiting for every peer would close most of that gap, but
 // then no node could restart while another is down.
 func decideRestore(f restoreState) (restoreAction, string) {
-	for _, a := range f.Responses {
+	for _, a := range f.allResponses() {
 		otherProcess := a.Process != "" && a.Process != f.Self.Process
 		if otherProcess && a.DirectoryID == f.Self.DirectoryID {
 			return restoreRefuse, fmt.Sprintf("another process runs on the original of this data directory at %s; stop one of the two",
@@ -107,9 +107,8 @@ func decideRestore(f restoreState) (restoreAction, string) {
 		return restoreWait, fmt.Sprintf("it is a copy, and %v", f.Damaged)
 	case f.Damaged != nil:
 		return restoreRejoin, "it is a copy, its metadata is damaged, and " + activeLeader
-	case f.forkedTerm() != 0:
-		return restoreRefuse, fmt.Sprintf("the other nodes were rolled back or restored, and have used raft term %d again; they may lack "+
-			"acknowledged records. Save what only this directory has with `cordwood log dump`, then run `cordwood node reset`", f.forkedTerm())
+	case f.historyLost(), f.forkedLeader() != nil && (f.Adopt || reason != ""):
+		return restoreFork, "the leader has another history"
 	case reason == "":
 		return restoreNone, ""
 	case !rolledBack && f.Clean && confirmedByAll:
@@ -160,9 +159,11 @@ func (f *restoreState) awaitedVoters() []int32 {
 	return nil
 }
 
+func (f *restoreState) allResponses() []probeResponse { return slices.Concat(f.Responses, f.Forked) }
+
 // ban returns the ban that any peer reports for this directory.
 func (f *restoreState) ban() banKind {
-	for _, a := range f.Responses {
+	for _, a := range f.allResponses() {
 		if a.Ban != "" {
 			return a.Ban
 		}
@@ -204,7 +205,7 @@ func (f *restoreState) rollbackEvidence() string {
 
 // activeLeader describes the leader among the responses, or returns "" if there is none.
 func (f *restoreState) activeLeader() string {
-	for _, a := range f.Responses {
+	for _, a := range f.allResponses() {
 		if a.Leader != "" && a.Leader == a.serverID() && a.Leader != f.Self.serverID() {
 			return fmt.Sprintf("node %d leads the cluster", a.NodeID)
 		}

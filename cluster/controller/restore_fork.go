@@ -1,82 +1,176 @@
 package controller
 
 import (
-	"sort"
+	"context"
+	"errors"
+	"fmt"
+	"os"
+	"path/filepath"
+	"slices"
+	"time"
 
 	"github.com/hashicorp/raft"
 
-	"cordwood/cluster/controller/internal/raftstore"
+	"cordwood/cluster/loop"
+	"cordwood/fsm/metadata"
 )
 
-// A majority that was rolled back elects leaders in terms that already had one. Raft takes entries with equal index and term for equal,
-// so a node that kept the lost history would go on with other metadata than its peers, and could become their controller. Partitions
-// reuse leader epochs in the same way, which hides the records that only this node has.
-//
-// In one history a term has one leader, and so one first entry, which carries that leader's timestamp. Two different first entries of a
-// term therefore prove a fork, whether or not they were committed.
+// Nodes whose histories have forked (history.go) open no raft connections to each other, so each history needs a majority of its own. A
+// node whose history has none, while the other has a leader, rejoins as a new node. The metadata that both histories share tells its logs
+// which leader epochs they can still compare with a leader's: see partition.JudgeForked.
 
-// termStart identifies the first entry of a raft term.
-type termStart struct {
-	Term       uint64 `json:"term"`
-	Index      uint64 `json:"index"`
-	AppendedMS int64  `json:"appendedMs"`
+const (
+	forkPollInterval = time.Second
+	forkedDir        = "raft.before-fork" // the raft directory of the history that was given up
+)
+
+var errForked = errors.New("the node has another history of the metadata")
+
+// ForkError is an ErrRejoin for a directory whose history the cluster has lost. Mark its logs, and call SetAside instead of Forget.
+type ForkError struct {
+	// Common is the last metadata that both histories share, or nil if it is unknown.
+	Common *metadata.Image
 }
 
-// termStartsMax bounds the reads for one probe.
-const termStartsMax = 16
+func (e *ForkError) Error() string { return "the cluster has lost the history of this data directory" }
+func (e *ForkError) Unwrap() error { return ErrRejoin }
 
-// readTermStarts returns the starts of the latest terms, newest first. It ends where the log is compacted or unreadable.
-func readTermStarts(store raft.LogStore) (starts []termStart, err error) {
-	defer func() {
-		if p := recover(); p != nil { // bbolt does so on a damaged page
-			err = raftstore.Damagedf("%v", p)
-		}
-	}()
-	read := func(index uint64) *raft.Log {
-		var entry raft.Log
-		if store.GetLog(index, &entry) != nil {
-			return nil
-		}
-		return &entry
+// ErrRecheck reaches Options.OnFatal when a running node finds that it has to rejoin. Start it again: Start then returns a ForkError.
+var ErrRecheck = errors.New("the cluster has another history of the metadata: checking the data directory again")
+
+// SetAside is Forget, but keeps the raft state, which may be the only copy of its history.
+func SetAside(dataDir string) error {
+	present, aside := filepath.Join(dataDir, raftDir), filepath.Join(dataDir, forkedDir)
+	if err := os.RemoveAll(aside); err != nil {
+		return err
 	}
-	end, err := store.LastIndex()
+	if err := os.Rename(present, aside); err != nil {
+		return err
+	}
+	return syncPath(dataDir)
+}
+
+// splitForked separates the responses of nodes with another history. Nothing else that those say applies to this node's.
+func (c *Controller) splitForked(responses []probeResponse) (same, forked []probeResponse) {
+	own := c.history.get()
+	for _, a := range responses {
+		if !own.forkedFrom(a.History) {
+			same = append(same, a)
+			continue
+		}
+		forked = append(forked, a)
+		if _, ok := c.logLimit.Pass(string(a.serverID()), time.Now()); ok {
+			c.log.Error("another node has a different history of the metadata: a majority was rolled back or restored, and may lack "+
+				"acknowledged records. The nodes without a controller rejoin the others", "broker", a.NodeID)
+		}
+	}
+	return same, forked
+}
+
+// checkPeer returns an error unless raft may talk to the node at an address.
+func (c *Controller) checkPeer(ctx context.Context, hostPort string) error {
+	a, err := c.probe(ctx, hostPort, c.newProbe(probeRequest{History: true}))
+	if errors.Is(err, errMalformedProbe) {
+		return nil // another cluster.name or probe version has never kept raft from connecting
+	}
 	if err != nil {
-		return nil, err
+		return err
 	}
-	for last := read(end); last != nil && len(starts) < termStartsMax; {
-		index := uint64(sort.Search(int(last.Index), func(i int) bool {
-			entry := read(uint64(i))
-			return entry != nil && entry.Term >= last.Term
-		}))
-		first, previous := read(index), read(index-1)
-		if first == nil || previous == nil || previous.Term >= first.Term {
-			break
-		}
-		starts = append(starts, termStart{Term: first.Term, Index: index, AppendedMS: first.AppendedAt.UnixMilli()})
-		last = previous
+	if _, forked := c.splitForked([]probeResponse{a}); len(forked) > 0 {
+		return errForked
 	}
-	return starts, nil
+	return nil
 }
 
-// termStarts returns what can be read of this node's term starts.
-func (c *Controller) termStarts() []termStart {
-	starts, err := readTermStarts(c.node.store)
+// refuseLeader handles a truncation that trackedLog has refused. The leader has to dial again, and so to compare histories.
+func (c *Controller) refuseLeader(first uint64) {
+	c.node.stream.dropInbound()
+	if _, ok := c.logLimit.Pass(errOverwrite.Error(), time.Now()); ok {
+		c.log.Error("the controller lacks committed metadata, which this node keeps: a majority was rolled back or restored. If the "+
+			"controller runs an earlier release, upgrade it", "index", first)
+	}
+}
+
+// forkedLeader returns the response of a leader with another history, or nil.
+func (f *restoreState) forkedLeader() *probeResponse {
+	i := slices.IndexFunc(f.Forked, func(a probeResponse) bool { return a.Leader == a.serverID() })
+	if i < 0 {
+		return nil
+	}
+	return &f.Forked[i]
+}
+
+// historyLost reports whether another history has a leader, and so many of this one's voters that the rest are no majority.
+func (f *restoreState) historyLost() bool {
+	voters, left := 0, 0
+	for _, s := range f.Voters {
+		if s.Suffrage != raft.Voter {
+			continue
+		}
+		voters++
+		node, _ := splitServerID(s.ID)
+		if !slices.ContainsFunc(f.Forked, func(a probeResponse) bool { return a.NodeID == node }) {
+			left++
+		}
+	}
+	return f.forkedLeader() != nil && left <= voters/2
+}
+
+// leaveHistory returns the ForkError for a directory that has to rejoin. Without the common metadata no log can be compared, and all are
+// replicated again without a report of what was lost. That needs an operator, unless the directory is known to be a restored one.
+func (c *Controller) leaveHistory(f *restoreState) error {
+	common, err := c.commonImage(f)
+	if err != nil && !f.Adopt && f.reason() == "" {
+		return fmt.Errorf("%w: the other nodes were rolled back or restored, and may lack acknowledged records. Which ones is unknown (%v). "+
+			"Run `cordwood node adopt` here to rejoin them and set these logs aside, or `cordwood node reset` to delete them", ErrUnwanted, err)
+	}
+	c.log.Error("the other nodes were rolled back or restored, and may lack acknowledged records: joining them as a new node, and keeping "+
+		"the records that they lack", "dir", c.opt.DataDir, "leader", f.forkedLeader().NodeID)
+	return &ForkError{Common: common}
+}
+
+// commonImage replays this node's log up to the fork.
+func (c *Controller) commonImage(f *restoreState) (*metadata.Image, error) {
+	own := c.history.get()
+	var indexes []uint64
+	for _, a := range f.Forked {
+		if index, ok := own.commonIndex(a.History); ok {
+			indexes = append(indexes, index)
+		}
+	}
+	if len(indexes) == 0 {
+		return nil, errors.New("no node remembers where the histories forked")
+	}
+	image, err := c.node.replayUntilIndex(slices.Min(indexes))
 	if err != nil {
-		c.log.Warn("cannot read the raft log to compare it with a peer's", "err", err)
+		return nil, fmt.Errorf("cannot replay the metadata up to the fork: %w", err)
 	}
-	return starts
+	return image, nil
 }
 
-// forkedTerm returns a term that starts differently in the leader's log, or 0.
-func (f *restoreState) forkedTerm() uint64 {
-	for _, a := range f.Responses {
-		for _, theirs := range a.TermStarts {
-			for _, ours := range f.TermStarts {
-				if ours.Term == theirs.Term && ours != theirs {
-					return ours.Term
-				}
-			}
+// watchFork compares histories while this node has no leader, and once with each leader that it follows.
+func (c *Controller) watchFork() {
+	var comparedTerm uint64
+	for loop.Sleep(c.ctx, forkPollInterval) {
+		term := c.node.raft.CurrentTerm()
+		_, leader := c.node.raft.LeaderWithID()
+		compared := leader == c.node.id || leader != "" && term == comparedTerm
+		servers, _, err := c.node.servers()
+		if compared || err != nil || len(servers) == 0 {
+			continue
+		}
+		same, forked := c.splitForked(c.probeOwnMark(c.ctx, servers))
+		f := restoreState{Voters: servers, Forked: forked}
+		if f.historyLost() {
+			c.fatal.Do(func() { c.opt.OnFatal(ErrRecheck) })
+			return
+		}
+		isLeader := func(a probeResponse) bool { return a.serverID() == leader }
+		if slices.ContainsFunc(forked, isLeader) {
+			c.node.stream.dropInbound()
+		}
+		if i := slices.IndexFunc(same, isLeader); i >= 0 && same[i].History.reaches(term) {
+			comparedTerm = term
 		}
 	}
-	return 0
 }

@@ -2,15 +2,18 @@ package controller
 
 import (
 	"errors"
+	"fmt"
 	"log/slog"
 	"math"
 	"path/filepath"
 	"runtime/debug"
 
+	"github.com/hashicorp/raft"
 	raftboltdb "github.com/hashicorp/raft-boltdb/v2"
 	"go.etcd.io/bbolt"
 
 	"cordwood/cluster/controller/internal/raftstore"
+	"cordwood/fsm"
 	"cordwood/fsm/metadata"
 )
 
@@ -43,4 +46,47 @@ func StoredImage(dataDir string) (image *metadata.Image, err error) {
 	}
 	n := &node{store: raftstore.New(bolt, func(error) {}, nil), snapshots: snapshots}
 	return n.replayUntilLevel(math.MaxInt32)
+}
+
+// replayUntilLevel replays the store up to a metadata level or the end of the log. A search for SetLevel would not do, since the log also
+// holds rejected commands.
+func (n *node) replayUntilLevel(level int32) (*metadata.Image, error) {
+	return n.replay(math.MaxUint64, level)
+}
+
+// replayUntilIndex replays the store up to and including an entry. It fails if compaction has passed that entry.
+func (n *node) replayUntilIndex(index uint64) (*metadata.Image, error) {
+	return n.replay(index, math.MaxInt32)
+}
+
+// replay applies the stored snapshot and log to a scratch state machine, until either limit. Raft must not run yet.
+func (n *node) replay(lastIndex uint64, level int32) (*metadata.Image, error) {
+	snapshots, err := n.snapshots.List()
+	if err != nil {
+		return nil, err
+	}
+	f, next := fsm.New(fsm.Options{}), uint64(1)
+	for _, s := range snapshots { // as raft does, use the newest one that is readable
+		if s.Index > lastIndex {
+			continue
+		}
+		if _, data, err := n.snapshots.Open(s.ID); err == nil && f.Restore(data) == nil {
+			next = s.Index + 1
+			break
+		}
+	}
+	last, err := n.store.LastIndex()
+	if err != nil {
+		return nil, err
+	}
+	for ; next <= min(last, lastIndex) && f.Image().Level() < level; next++ {
+		var entry raft.Log
+		if err := n.store.GetLog(next, &entry); err != nil {
+			return nil, fmt.Errorf("read entry %d: %w", next, err)
+		}
+		if res, ok := f.Apply(&entry).(metadata.Result); ok && errors.Is(res.Err, fsm.ErrStopped) {
+			return nil, res.Err
+		}
+	}
+	return f.Image(), nil
 }

@@ -6,7 +6,9 @@ import (
 	"fmt"
 	"io"
 	"log/slog"
+	"maps"
 	"net"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -68,6 +70,7 @@ type stream struct {
 	directoryID string
 	auth        *authenticator
 	serveProbe  func(ctx context.Context, conn net.Conn)
+	checkPeer   func(ctx context.Context, hostPort string) error // must pass before raft gets a connection that it has dialled
 	log         *slog.Logger
 	logLimit    *loop.LogLimiter // for rejected connections
 
@@ -100,6 +103,7 @@ func openStream(auth *authenticator, serveProbe func(context.Context, net.Conn),
 		auth: auth, serveProbe: serveProbe, log: log, logLimit: loop.NewLogLimiter(time.Minute),
 		accepted: make(chan net.Conn), ended: loop.NewWaker(), conns: map[net.Conn]struct{}{},
 	}
+	s.checkPeer = func(context.Context, string) error { return nil }
 	s.ctx, s.cancel = context.WithCancel(context.Background())
 	s.dials, s.cancelDials = context.WithCancel(s.ctx)
 	s.wait.Add(1)
@@ -330,11 +334,31 @@ func (s *stream) connect(ctx context.Context, hostPort, directoryID string) (net
 		s.receive(there, true)
 		return here, nil
 	}
-	return s.auth.dial(ctx, hostPort)
+	checked := make(chan error, 1)
+	go func() { checked <- s.checkPeer(ctx, hostPort) }() // beside the dial, which saves a distant peer's handshakes
+	conn, err := s.auth.dial(ctx, hostPort)
+	if err != nil {
+		return nil, err
+	}
+	if err := <-checked; err != nil {
+		_ = conn.Close()
+		return nil, err
+	}
+	return conn, nil
 }
 
 // stopDialling cancels running dials and makes later ones fail, so that raft can stop.
 func (s *stream) stopDialling() { s.cancelDials() }
+
+// dropInbound closes the accepted connections.
+func (s *stream) dropInbound() {
+	s.mu.Lock()
+	conns := slices.Collect(maps.Keys(s.conns))
+	s.mu.Unlock()
+	for _, c := range conns {
+		_ = c.Close()
+	}
+}
 
 // Close stops listening, ends every accepted connection and waits for the stream's goroutines. It may be called twice.
 func (s *stream) Close() error {

@@ -27,7 +27,12 @@ func tlsStream(t *testing.T, directory string, nodes *certs.Nodes) (*stream, str
 	bind := testAddress(t)
 	opt := Options{RaftBind: bind, RaftAdvertise: bind, DirectoryID: directory, TLS: nodes}
 	opt.setDefaults()
-	s, err := openStream(newAuthenticator(&opt), func(context.Context, net.Conn) {}, slog.New(slog.DiscardHandler))
+	serveProbe := func(_ context.Context, conn net.Conn) {
+		if readMessage(conn, &probeRequest{}) == nil {
+			_ = writeMessage(conn, probeResponse{Version: probeVersion, ClusterName: "test"})
+		}
+	}
+	s, err := openStream(newAuthenticator(&opt), serveProbe, slog.New(slog.DiscardHandler))
 	require.NoError(t, err)
 	t.Cleanup(func() { require.NoError(t, s.Close()) })
 	return s, bind

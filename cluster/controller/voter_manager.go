@@ -116,7 +116,7 @@ func (k *voterManager) facts(ctx context.Context) (voterState, uint64, error) {
 		}
 	}
 	responses := c.probeAll(ctx, slices.Sorted(maps.Keys(addresses)), probeRequest{Marks: append(c.opt.Directory.Marks(), markOf(c.self()))})
-	c.opt.Directory.Heard(marksOf(responses, servers))
+	c.opt.Directory.Heard(marksOf(responses, servers, c.node.raft.LastIndex()))
 	responses = append(responses, c.self())
 	bans := c.reportedBans(responses, servers)
 	if err := c.replicateBans(ctx, bans); err != nil {

@@ -36,10 +36,13 @@ func (p *Partition) nextPosition(leader int32, seq int64, maxBytes int32, mode f
 	}
 	p.fetch.sentLogStart = p.log.StartOffset()
 	p.fetch.acked = partition.IntactPosition(p.rec, p.log)
+	if p.disputed() {
+		p.fetch.acked = 0
+	}
 	return partition.FetchPartition{
 		ID:                 p.id,
 		FetchOffset:        end,
-		LastFetchedEpoch:   partition.EpochBefore(end, p.log),
+		LastFetchedEpoch:   partition.FetchEpoch(p.log.Fork(), p.log),
 		CurrentLeaderEpoch: p.rec.LeaderEpoch,
 		LogStartOffset:     p.fetch.sentLogStart,
 		AckOffset:          p.fetch.acked,
@@ -58,7 +61,7 @@ func (p *Partition) nextPosition(leader int32, seq int64, maxBytes int32, mode f
 func (p *Partition) NextAck(leader int32) (a partition.AckPosition, ok bool) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	if !p.may(toFetch) || p.rec.Leader != leader || p.fetch.req.LeaderEpoch != p.rec.LeaderEpoch {
+	if !p.may(toFetch) || p.rec.Leader != leader || p.fetch.req.LeaderEpoch != p.rec.LeaderEpoch || p.disputed() {
 		return a, false
 	}
 	off := min(partition.IntactPosition(p.rec, p.log), p.fetch.req.Base)
@@ -83,7 +86,8 @@ func (p *Partition) Answer(seq int64, a partition.FollowerResponse, batches []by
 		return false, nil // stale response
 	}
 	rec, remote := p.rec, p.remoteLog()
-	point, j := p.planRestart(partition.Judge(rec, p.fetch.req, a, p.log).Tiered(remote, a, p.log))
+	fork := p.log.Fork()
+	point, j := p.planRestart(partition.JudgeForked(fork, rec, p.fetch.req, a, p.log).Tiered(remote, a, p.log))
 	sentLogStart := p.fetch.sentLogStart
 	if j.Action != partition.ActAppend || len(batches) > 0 && p.fetch.stream == 0 {
 		p.fetch.valid = false
@@ -109,7 +113,7 @@ func (p *Partition) Answer(seq int64, a partition.FollowerResponse, batches []by
 	case partition.ActQuarantine:
 		p.quarantine(j.Reason, j.Lacks)
 		if j.Lacks {
-			p.node.reportMissing(metadata.Contradiction{Partition: p.id, LeaderEpoch: rec.LeaderEpoch, From: j.To, End: p.log.HighWatermark()})
+			p.node.reportMissing(metadata.Contradiction{Partition: p.id, LeaderEpoch: rec.LeaderEpoch, From: j.To, End: j.Committed})
 		}
 		return false, nil
 	case partition.ActTruncate:
@@ -118,6 +122,9 @@ func (p *Partition) Answer(seq int64, a partition.FollowerResponse, batches []by
 		return true, p.reset(j, a)
 	case partition.ActRestart:
 		return true, p.restartFollower(rec, point)
+	}
+	if err := p.log.EndFork(); err != nil { // the whole log matches the leader's
+		return true, p.logFailed(err)
 	}
 	p.log.SetSafePoint(a.Safe)
 	if len(batches) > 0 {
@@ -233,6 +240,7 @@ func (p *Partition) truncate(j partition.Decision, a partition.FollowerResponse,
 func (p *Partition) quarantine(reason string, untilNextLeader bool) {
 	p.mu.Lock()
 	p.quarantined, p.leaderLacksRecords = reason, untilNextLeader
+	p.contradicted = p.disputed()
 	p.fetch.valid = false
 	p.mu.Unlock()
 	p.logger().Error("replica quarantined: data kept, fetching stopped until an operator intervenes", "reason", reason)

@@ -25,6 +25,9 @@ func (p *Partition) View(rec *metadata.Partition) (removed bool, err error) {
 		old = nil
 	}
 	t := partition.Decide(old, rec, p.me, p.be, p.log)
+	if t.Role == partition.RoleLead && p.ambiguous() {
+		t.Role, t.StartLeading = partition.RoleIdle, false
+	}
 	if t.NewEpoch {
 		if p.leaderLacksRecords {
 			p.quarantined, p.leaderLacksRecords = "", false
@@ -135,6 +138,9 @@ func (p *Partition) updateInEpoch(old, rec *metadata.Partition, role partition.R
 
 // beginEpoch begins rec's epoch in the log, with the markers that it needs. The caller holds writeMu.
 func (p *Partition) beginEpoch(rec *metadata.Partition) error {
+	if err := p.log.EndFork(); err != nil { // this log is the history now
+		return err
+	}
 	if err := p.log.BecomeLeader(rec.LeaderEpoch); err != nil {
 		return err
 	}

@@ -103,10 +103,11 @@ type Decision struct {
 	To      int64 // ActTruncate, ActReset, ActRestart
 	ToEpoch int32 // ActReset
 	// Unsafe: the truncation follows an unsafe election, so it may remove committed records. Log it.
-	Unsafe   bool
-	Reason   string // ActQuarantine
-	Lacks    bool   // ActQuarantine: the leader lacks committed records from To on
-	Optional bool   // ActRestart: the leader still has the records, so appending them would do too
+	Unsafe    bool
+	Reason    string // ActQuarantine
+	Lacks     bool   // ActQuarantine: the leader lacks committed records from To on
+	Committed int64  // with Lacks: where those records end
+	Optional  bool   // ActRestart: the leader still has the records, so appending them would do too
 }
 
 // Judge decides how a follower handles a fetch response. rec is the partition record that the follower has applied.
@@ -143,26 +144,32 @@ func decideReset(rec *metadata.Partition, a FollowerResponse, f Facts) Decision 
 
 func decideDivergence(rec *metadata.Partition, a FollowerResponse, f Facts) Decision {
 	start, end, hw := f.StartOffset(), f.EndOffset(), f.HighWatermark()
-	// The largest epoch of ours at or below the leader's may end before the leader's does (KIP-279).
-	to := a.At.End
-	if epoch, e := f.EpochEnd(a.At.Epoch); epoch >= 0 {
-		to = min(to, e)
-	} else if _, before := f.Start(); before > a.At.Epoch {
-		to = start - 1 // the record before our log start is newer, too: the logs share nothing
-	} else {
-		to = min(to, start) // none of our records is old enough
-	}
+	to := sharedEnd(a.At, f)
 	switch {
 	case to < start && hw <= start && inUnsafeRecovery(rec, f):
 		return Decision{Action: ActReset, To: 0, ToEpoch: -1, Unsafe: true}
 	case to < start || to < hw:
-		return Decision{Action: ActQuarantine, To: to, Lacks: to < hw, Reason: fmt.Sprintf(
+		return Decision{Action: ActQuarantine, To: to, Lacks: to < hw, Committed: hw, Reason: fmt.Sprintf(
 			"the leader's log diverges from this one at %d, below the high watermark %d (log start %d)", to, hw, start)}
 	case to >= end:
 		return Decision{Action: ActQuarantine, Reason: fmt.Sprintf(
 			"the leader's log diverges from this one at %d, but this one ends at %d", to, end)}
 	}
 	return Decision{Action: ActTruncate, To: to, Unsafe: inUnsafeRecovery(rec, f)}
+}
+
+// sharedEnd returns the offset up to which the log can match one that has no later epoch than at.Epoch before at.End. It is below the log
+// start if they share nothing.
+func sharedEnd(at EpochEnd, f Facts) int64 {
+	// The largest epoch of ours at or below the leader's may end before the leader's does (KIP-279).
+	if epoch, end := f.EpochEnd(at.Epoch); epoch >= 0 {
+		return min(at.End, end)
+	}
+	start, before := f.Start()
+	if before > at.Epoch {
+		return start - 1 // the record before our log start is newer, too
+	}
+	return min(at.End, start) // none of our records is old enough
 }
 
 // inUnsafeRecovery reports whether the replica has applied an unsafe election and holds no record written since: what it holds may then

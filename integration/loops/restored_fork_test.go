@@ -1,56 +1,164 @@
-//go:build integration
+//go:build integration && linux
 
 package loops
 
 import (
-	"os/exec"
+	"os"
+	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/fsm/metadata"
 	"cordwood/integration/harness"
 	"cordwood/integration/internal/e2e"
+	"cordwood/transport/client"
 )
 
-// Two nodes are rolled back in place to before a restart, so they use raft terms and leader epochs a second time.
-func TestNodeDoesNotJoinARolledBackMajorityThatReusedItsTerm(t *testing.T) {
-	e2e.Parallel(t)
-	c := e2e.Start(t, 3, harness.Options{})
-	rolledBack, holder := c.Nodes[:2], c.Node(3)
-	c.CreateTopic("orders", 1)
-	c.AwaitInSync("orders")
+// fork is a cluster of which nodes 1 and 2 are about to lose what only the others then have: offsets 1 and 2 of orders, and the topic late.
+type fork struct {
+	*e2e.Cluster
+	t        *testing.T
+	restored []*harness.Node
+	copies   []string
+}
+
+// newFork takes the copies, and restarts the cluster before it writes, so that the lost history has raft terms and leader epochs of its own.
+func newFork(t *testing.T, c *e2e.Cluster) *fork {
+	f := &fork{Cluster: c, t: t, restored: c.Nodes[:2]}
+	for _, topic := range []string{"orders", "idle"} {
+		c.CreateTopicOn(topic, [][]int32{{1, 2, 3}})
+		c.Send(topic, 0, "common")
+		c.AwaitInSync(topic)
+	}
 	require.NoError(t, c.Kill())
-	copies := []string{copyData(t, rolledBack[0]), copyData(t, rolledBack[1])}
-	const elections = 3 // on each side, so that they share a term although a split vote skips one
-	for range elections {
-		c.StartAll(time.Minute)
-		c.Send("orders", 0, "only on node 3")
-		c.AwaitInSync("orders")
-		require.NoError(t, c.Kill())
+	for _, n := range f.restored {
+		f.copies = append(f.copies, copyData(t, n))
 	}
-	for i, n := range rolledBack {
-		restoreOver(t, n, copies[i])
-	}
-	for round := range elections {
-		if round > 0 {
-			require.NoError(t, c.Kill(rolledBack...))
-		}
-		for _, n := range rolledBack {
-			require.NoError(t, n.Start())
-		}
-		for _, n := range rolledBack {
-			require.NoError(t, n.WaitReady(e2e.Context(t, time.Minute)))
-		}
-	}
-
-	out, err := exec.CommandContext(e2e.Context(t, 30*time.Second), e2e.Binary(t), "serve", "--config", holder.ConfigFile()).CombinedOutput()
-	require.Error(t, err)
-	require.Contains(t, string(out), "the other nodes were rolled back or restored")
-
-	dump := e2e.At(t).CLI("log", "dump", holder.DataDir()+"/orders-0", "--records").RequireExit(0)
-	require.Contains(t, dump.Stdout, "only on node 3")
-	e2e.At(t).CLI("node", "reset", "--yes", "--data", holder.DataDir()).RequireExit(0)
-	e2e.StartNode(t, holder)
+	c.StartAll(time.Minute)
 	c.AwaitInSync("orders")
+	c.Send("orders", 0, "lost-1", "lost-2")
+	created := time.Now()
+	c.CreateTopicOn("late", [][]int32{{1, 2, 3}})
+	c.Send("late", 0, "lost-topic")
+	for _, n := range c.Nodes[2:] {
+		e2e.Await(t, time.Minute, "the history is stored", func() error {
+			info, err := os.Stat(filepath.Join(n.DataDir(), "raft", "history.json"))
+			return e2e.Check(err == nil && info.ModTime().After(created), err)
+		})
+	}
+	e2e.Await(t, time.Minute, "the high watermark is stored", func() error {
+		text, err := os.ReadFile(filepath.Join(c.Node(3).DataDir(), "replication-offset-checkpoint"))
+		return e2e.Check(strings.Contains(string(text), "orders 0 3\n"), string(text), err)
+	})
+	return f
+}
+
+// rollBack rolls nodes 1 and 2 back in place, and lets them write other records at the lost offsets. Node 3 must be unreachable.
+func (f *fork) rollBack() {
+	require.NoError(f.t, f.Kill(f.restored...))
+	for i, n := range f.restored {
+		restoreOver(f.t, n, f.copies[i])
+		require.NoError(f.t, n.Start())
+	}
+	for _, n := range f.restored {
+		require.NoError(f.t, n.WaitReady(e2e.Context(f.t, time.Minute)))
+	}
+	for _, n := range f.restored {
+		e2e.AwaitFenced(f.t, n, f.Node(3), time.Minute) // or the client would wait for it
+	}
+	e2e.At(f.t, f.restored[0].External, f.restored[1].External).Send("orders", 0, "new-1", "new-2")
+}
+
+// awaitReport waits until the cluster names exactly the lost records, and node 3 follows in the topic that has lost none.
+func (f *fork) awaitReport() {
+	want := []metadata.Missing{{Replica: 3, From: 1, End: 3}}
+	e2e.AwaitPartitions(f.t, f.Node(1), "orders", time.Minute, "the missing records are reported",
+		func(p client.Partition) bool { return slices.Equal(p.Info.Missing, want) })
+	inISR(f.t, f.Node(1), f.Node(3), "idle")
+	require.Contains(f.t, f.CLI("health", "-o", "json").RequireExit(10).Stdout, "committed-records-missing")
+	require.Equal(f.t, []string{"0:common", "1:new-1", "2:new-2"}, f.CommittedValues("orders"))
+}
+
+// requireKept requires that a directory of node 3 has these records.
+func (f *fork) requireKept(pattern string, values ...string) {
+	dirs, err := filepath.Glob(filepath.Join(f.Node(3).DataDir(), pattern))
+	require.NoError(f.t, err)
+	require.Len(f.t, dirs, 1)
+	dump := e2e.At(f.t).CLI("log", "dump", dirs[0], "--records").RequireExit(0).Stdout
+	for _, value := range values {
+		require.Contains(f.t, dump, value)
+	}
+}
+
+func TestRolledBackMajorityReportsWhatAReturningNodeHas(t *testing.T) {
+	e2e.Parallel(t)
+	for name, bringBack := range map[string]func(*fork){
+		"it starts": func(f *fork) {
+			require.NoError(f.t, f.Kill())
+			f.rollBack()
+			e2e.StartNode(f.t, f.Node(3))
+		},
+		"all nodes restart together": func(f *fork) {
+			require.NoError(f.t, f.Kill())
+			f.rollBack()
+			require.NoError(f.t, f.Kill(f.restored...))
+			f.StartAll(time.Minute)
+		},
+		"it has kept running": func(f *fork) {
+			require.NoError(f.t, f.Node(3).Pause())
+			f.rollBack()
+			require.NoError(f.t, f.Node(3).Resume())
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			e2e.Parallel(t)
+			f := newFork(t, e2e.Start(t, 3, harness.Options{}))
+			bringBack(f)
+			f.awaitReport()
+
+			require.NoError(t, f.Kill())
+			f.StartAll(time.Minute)
+			f.awaitReport()
+
+			e2e.StopNodes(t, f.Node(3))
+			f.requireKept("orders-0", "lost-1", "lost-2")
+			f.requireKept("late-0.*-stray", "lost-topic")
+			e2e.At(t).CLI("node", "reset", "--yes", "--data", f.Node(3).DataDir()).RequireExit(0)
+			e2e.StartNode(t, f.Node(3))
+			f.AwaitInSync("orders")
+			f.Send("orders", 0, "new-3")
+		})
+	}
+}
+
+// The runbook for a restored majority, where a node that does not vote has kept running with the later metadata.
+func TestRestoredVotersTakeOverANodeWithLaterMetadata(t *testing.T) {
+	e2e.Parallel(t)
+	c := e2e.Start(t, 3, harness.Options{RaftSettings: []string{"voters: 1"}})
+	c.CreateTopicOn("sole", [][]int32{{3}})
+	f := newFork(t, c)
+	c.Send("sole", 0, "only-on-3")
+	require.Equal(t, 1, c.Info().Controller)
+
+	require.NoError(t, c.Kill(f.restored...))
+	for i, n := range f.restored {
+		restore(t, n, f.copies[i])
+		require.NoError(t, n.Start())
+		awaitRestoreSuspected(t, n)
+	}
+	for _, n := range f.restored {
+		e2e.At(t).CLI("node", "adopt", "--yes", "--data", n.DataDir()).RequireExit(0)
+	}
+	e2e.AwaitPartitions(t, c.Node(1), "orders", time.Minute, "all replicas follow after an unsafe election",
+		func(p client.Partition) bool { return p.Info.LossEpoch > 0 && len(p.ISR) == 3 })
+	c.AwaitInSync("sole")
+	require.Equal(t, []string{"0:common", "1:lost-1", "2:lost-2"}, c.CommittedValues("orders"), "the replica with the most records leads")
+	require.Equal(t, []string{"0:only-on-3"}, c.CommittedValues("sole"))
+	f.requireKept("late-0.*-stray", "lost-topic")
+	c.CreateTopic("late", 1)
+	c.AwaitInSync("late")
 }

@@ -20,7 +20,9 @@ func NewAdoptCommand(a *cli.App) *cobra.Command {
 
 A node with such a directory waits, because its vote could undo what the others have acknowledged since the backup was made. If
 they are running, it rejoins automatically and catches up. Adopt the directory only if they are lost: what was acknowledged
-after the backup was made may then be lost. The cluster reports the affected partitions. The node may be running.`,
+after the backup was made may then be lost. The cluster reports the affected partitions. The node may be running.
+
+Also adopt a directory if its node exits and asks for that, because the others were restored. It then rejoins them.`,
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if dir == "" {
 				return cli.Usage("name the directory: --data DIR")

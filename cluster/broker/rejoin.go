@@ -1,0 +1,41 @@
+package broker
+
+import (
+	"errors"
+
+	"cordwood/cluster/controller"
+	"cordwood/logstore"
+	"cordwood/logstore/record"
+)
+
+// renewDirectory makes the data directory that of a new node, after the controller has returned an ErrRejoin.
+func (b *Broker) renewDirectory(cause error) error {
+	dataDir := b.cfg.Node.DataDir
+	var fork *controller.ForkError
+	if !errors.As(cause, &fork) {
+		return b.dir.Renew(func() error { return controller.Forget(dataDir) })
+	}
+	// The logs come first: the raft state is the evidence with which a start after a crash repeats this.
+	for _, found := range b.inspection.Logs {
+		if err := found.MarkForked(forkOf(found, fork)); err != nil {
+			return err
+		}
+	}
+	if err := b.dir.ForgetMarks(); err != nil {
+		return err
+	}
+	return b.dir.Renew(func() error { return controller.SetAside(dataDir) })
+}
+
+// forkOf returns where a log's history left the cluster's. If that is unknown, it claims no record as committed: the cluster may have all.
+func forkOf(found *logstore.Found, fork *controller.ForkError) record.Fork {
+	at := record.Fork{CommonEpoch: record.NoEpoch, LossEpoch: found.AppliedLoss()}
+	if fork.Common == nil {
+		return at
+	}
+	at.HighWatermark = found.CheckpointedHighWatermark()
+	if rec := fork.Common.Partition(found.ID); rec != nil {
+		at.CommonEpoch = rec.LeaderEpoch
+	}
+	return at
+}

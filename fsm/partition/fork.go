@@ -1,0 +1,58 @@
+package partition
+
+import (
+	"fmt"
+	"math"
+
+	"cordwood/fsm/metadata"
+	"cordwood/logstore/record"
+)
+
+// Replication takes two records with the same offset and leader epoch for equal. After a fork of the metadata, that holds only up to the
+// common epoch: both histories have gone on counting from there. So a follower from the lost history treats its records of later epochs
+// as diverged, whatever the leader has at those offsets. Its fetch names the common epoch, so that the response shows how much of the rest
+// the leader lacks, and acknowledges nothing.
+//
+// The node has rejoined as a new one, so its high watermark covers only synced records. The fork's takes its place. Missing records below
+// it quarantine the replica, unless an unsafe election has reported a loss since. Whatever is truncated is set aside first.
+
+// Disputed reports whether a log has records from after its fork, which may be nil.
+func Disputed(fork *record.Fork, f Facts) bool {
+	return fork != nil && EpochBefore(f.EndOffset(), f) > fork.CommonEpoch
+}
+
+// FetchEpoch returns the last fetched epoch of a follower's request.
+func FetchEpoch(fork *record.Fork, f Facts) int32 {
+	if Disputed(fork, f) {
+		return fork.CommonEpoch
+	}
+	return EpochBefore(f.EndOffset(), f)
+}
+
+// JudgeForked is Judge for a log that may have a fork.
+func JudgeForked(fork *record.Fork, rec *metadata.Partition, req FollowerRequest, a FollowerResponse, f Facts) Decision {
+	d := Judge(rec, req, a, f)
+	if fork == nil || d.Action == ActDrop {
+		return d
+	}
+	start, end := f.StartOffset(), f.EndOffset()
+	to := end
+	if Disputed(fork, f) {
+		to = sharedEnd(EpochEnd{Epoch: fork.CommonEpoch, End: math.MaxInt64}, f)
+	}
+	if a.Diverging {
+		to = min(to, sharedEnd(a.At, f))
+	}
+	lossReported := rec.LossEpoch > fork.LossEpoch
+	switch {
+	case to >= end: // a reset may still empty the log
+		d.Unsafe = d.Action == ActReset
+		return d
+	case to < fork.HighWatermark && !lossReported:
+		return Decision{Action: ActQuarantine, To: to, Lacks: true, Committed: fork.HighWatermark, Reason: fmt.Sprintf(
+			"the other nodes were rolled back or restored, and lack its committed records from %d to %d", to, fork.HighWatermark)}
+	case to < start:
+		return Decision{Action: ActReset, To: 0, ToEpoch: record.NoEpoch, Unsafe: true}
+	}
+	return Decision{Action: ActTruncate, To: to, Unsafe: true}
+}

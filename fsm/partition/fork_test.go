@@ -1,0 +1,42 @@
+package partition
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"cordwood/logstore/record"
+)
+
+// Both histories have epochs 1 and 2. The follower has two records in epoch 3, which the leader may have used too.
+func TestFollowerTrustsNoEpochFromAfterAFork(t *testing.T) {
+	fork := record.Fork{CommonEpoch: 2, HighWatermark: 5}
+	missingFrom := func(offset int64) Decision {
+		return Decision{Action: ActQuarantine, To: offset, Lacks: true, Committed: 5}
+	}
+	setAsideFrom := func(offset int64) Decision { return Decision{Action: ActTruncate, To: offset, Unsafe: true} }
+	for name, tc := range map[string]struct {
+		fork             record.Fork
+		follower, leader []int32
+		lossEpoch        int32
+		want             Decision
+	}{
+		"the leader has the same epochs":   {fork, []int32{1, 2, 2, 3, 3}, []int32{1, 2, 2, 3, 3, 3}, 0, missingFrom(3)},
+		"it lacks common records too":      {fork, []int32{1, 2, 2, 3, 3}, []int32{1, 2, 3, 3, 3}, 0, missingFrom(2)},
+		"its common epoch is longer":       {fork, []int32{1, 2, 2, 3, 3}, []int32{1, 2, 2, 2, 2, 2}, 0, missingFrom(3)},
+		"only the common epoch is missing": {fork, []int32{1, 2, 2, 2, 2}, []int32{1, 2, 2, 3, 3}, 0, missingFrom(3)},
+		"the loss is reported already":     {fork, []int32{1, 2, 2, 3, 3}, []int32{1, 2, 2, 3, 3}, 3, setAsideFrom(3)},
+		"not known to be committed":        {record.Fork{CommonEpoch: 2}, []int32{1, 2, 2, 3}, []int32{1, 2, 2, 3}, 0, setAsideFrom(3)},
+		"the fork is unknown":              {record.Fork{CommonEpoch: record.NoEpoch}, []int32{1, 2}, []int32{1, 2}, 0, setAsideFrom(0)},
+		"nothing was written since":        {fork, []int32{1, 2, 2}, []int32{1, 2, 2, 3}, 0, Decision{Action: ActAppend}},
+	} {
+		follower, rec := newMemLog(tc.follower...), record3(1)
+		rec.LossEpoch = tc.lossEpoch
+		end := follower.EndOffset()
+		verdict, _ := Place(end, FetchEpoch(&tc.fork, follower), newMemLog(tc.leader...))
+		response := FollowerResponse{LeaderEpoch: rec.LeaderEpoch, Diverging: verdict.Diverging, At: verdict.At}
+		got := JudgeForked(&tc.fork, rec, FollowerRequest{LeaderEpoch: rec.LeaderEpoch, Base: end}, response, follower)
+		got.Reason = ""
+		require.Equal(t, tc.want, got, name)
+	}
+}

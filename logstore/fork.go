@@ -1,0 +1,91 @@
+package logstore
+
+import (
+	"encoding/json"
+	"errors"
+	"fmt"
+	"io/fs"
+	"path"
+
+	"cordwood/logstore/record"
+)
+
+// storedFork is the content of forkFile.
+type storedFork struct {
+	Version int `json:"version"` // 1
+	record.Fork
+	Sum string `json:"sum"` // of this file; see SealJSON
+}
+
+func encodeFork(fork record.Fork) ([]byte, error) {
+	b, err := json.Marshal(storedFork{Version: 1, Fork: fork, Sum: NoSum})
+	return SealJSON(append(b, '\n')), err
+}
+
+func decodeFork(b []byte) (record.Fork, error) {
+	var stored storedFork
+	if err := UnsealJSON(b, &stored); err != nil {
+		return record.Fork{}, err
+	}
+	if stored.Version != 1 || stored.Sum == "" {
+		return record.Fork{}, fmt.Errorf("version %d with checksum %q", stored.Version, stored.Sum)
+	}
+	return stored.Fork, nil
+}
+
+// CheckpointedHighWatermark returns the end of the records that are present and were known to be committed.
+func (f *Found) CheckpointedHighWatermark() int64 { return min(f.checkpoint.hw, f.end) }
+
+// Forked reports whether the log has a Fork.
+func (f *Found) Forked() bool { return f.forked }
+
+// MarkForked durably gives the log a Fork. An earlier one that is not resolved still holds.
+func (f *Found) MarkForked(fork record.Fork) error {
+	if earlier := f.readFork(); earlier != nil {
+		fork.CommonEpoch = min(fork.CommonEpoch, earlier.CommonEpoch)
+		fork.HighWatermark = max(fork.HighWatermark, earlier.HighWatermark)
+	}
+	b, err := encodeFork(fork)
+	if err != nil {
+		return err
+	}
+	const durably = true
+	if err := replaceFile(f.dir.fs, path.Join(f.path, forkFile), b, durably); err != nil {
+		return err
+	}
+	f.forked = true
+	return nil
+}
+
+// readFork returns the log's Fork, or nil. If the file is damaged, no epoch counts as common.
+func (f *Found) readFork() *record.Fork {
+	if !f.forked {
+		return nil
+	}
+	name := path.Join(f.path, forkFile)
+	b, readErr := readFile(f.dir.fs, name, smallFileMax)
+	fork, decodeErr := decodeFork(b)
+	if err := errors.Join(readErr, decodeErr); err != nil {
+		f.dir.logger.Warn("a partition's file is damaged: the whole log is set aside unless it is elected", "file", name, "err", err)
+		return &record.Fork{CommonEpoch: record.NoEpoch}
+	}
+	return &fork
+}
+
+// Fork returns nil unless the log is from a lost history, and has neither matched a leader's nor led since.
+func (l *Log) Fork() *record.Fork { return l.fork.Load() }
+
+// EndFork durably removes the log's Fork, if it has one. The caller must not append meanwhile.
+func (l *Log) EndFork() error {
+	if l.fork.Load() == nil {
+		return nil
+	}
+	if err := l.dir.fs.Remove(l.file(forkFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
+		return l.wrapErr("end the fork of", l.dir.handleError(err))
+	}
+	if err := syncDir(l.dir.fs, l.path); err != nil {
+		return l.wrapErr("end the fork of", l.dir.handleError(err))
+	}
+	l.fork.Store(nil)
+	return nil
+}

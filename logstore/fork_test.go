@@ -1,0 +1,53 @@
+package logstore
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"cordwood/logstore/record"
+	"cordwood/logstore/vfs"
+)
+
+func TestForkSurvivesPowerLossUntilItEnds(t *testing.T) {
+	d := newTestDir(t)
+	require.Nil(t, d.create(0, testConfig()).Fork())
+	restart := func() *Log { return d.reopen(vfs.CrashLose, 0, LossyMedia, testConfig())[0] }
+	mark := func(fork record.Fork) {
+		require.NoError(t, d.Close())
+		d.open()
+		in, err := d.Inspect(t.Context(), 1, nil)
+		require.NoError(t, err)
+		require.NoError(t, in.Logs[0].MarkForked(fork))
+	}
+
+	mark(record.Fork{CommonEpoch: 2, HighWatermark: 9, LossEpoch: 1})
+	require.Equal(t, &record.Fork{CommonEpoch: 2, HighWatermark: 9, LossEpoch: 1}, restart().Fork())
+	mark(record.Fork{CommonEpoch: 5, HighWatermark: 4, LossEpoch: 1})
+	require.Equal(t, &record.Fork{CommonEpoch: 2, HighWatermark: 9, LossEpoch: 1}, restart().Fork(), "the earlier fork still holds")
+
+	rewrite(t, d.mem, "data/t-0/"+forkFile, []byte("damaged"))
+	l := d.reopen(vfs.CrashKeep, 0, LossyMedia, testConfig())[0]
+	require.Equal(t, &record.Fork{CommonEpoch: record.NoEpoch}, l.Fork())
+	require.NoError(t, l.EndFork())
+	require.Nil(t, l.Fork())
+	require.Nil(t, restart().Fork())
+}
+
+func FuzzFork(f *testing.F) {
+	seed, err := encodeFork(record.Fork{CommonEpoch: 2, HighWatermark: 9})
+	require.NoError(f, err)
+	f.Add(seed)
+	f.Add([]byte(`{"version":1,"commonEpoch":3,"sum":"short"}`))
+	f.Fuzz(func(t *testing.T, b []byte) {
+		fork, err := decodeFork(b)
+		if err != nil {
+			return
+		}
+		encoded, err := encodeFork(fork)
+		require.NoError(t, err)
+		again, err := decodeFork(encoded)
+		require.NoError(t, err)
+		require.Equal(t, fork, again)
+	})
+}
