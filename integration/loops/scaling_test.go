@@ -240,9 +240,10 @@ func TestDecommissionOfDeadAndLeadingNodes(t *testing.T) {
 }
 
 // TestLatencyDuringBalance measures an acks=all writer before and during a balance at the default throttle. It needs an idle machine.
+// It fails for lost records or an exceeded throttle. The latency depends on the machine, so it is only reported beside its target.
 func TestLatencyDuringBalance(t *testing.T) {
 	e2e.OptIn(t, "bench-balance")
-	table := resultTable(t, "rule", "copied", "took", "p50 before", "p50 during", "p99 before", "p99 during", "ratio")
+	table := resultTable(t, "rule", "copied", "took", "p50 before", "p50 during", "p99 before", "p99 during", "ratio", "at most 2")
 	for _, rule := range bothRules {
 		c := threeOfFive(t, harness.Options{Production: true})
 		c.CreateTopic("t", 30, "commit.rule="+rule)
@@ -259,12 +260,13 @@ func TestLatencyDuringBalance(t *testing.T) {
 		c.StopAndVerify("t", w).RequireOK(t)
 		before, during := w.Times(from, began), w.Times(began, ended)
 		ratio := float64(percentile(during, 0.99)) / float64(percentile(before, 0.99))
-		table.Add(rule, client.Bytes(done.Done.Bytes), ended.Sub(began), fine(percentile(before, 0.5)), fine(percentile(during, 0.5)),
-			fine(percentile(before, 0.99)), fine(percentile(during, 0.99)), fmt.Sprintf("%.2f", ratio))
-		require.Greater(t, ended.Sub(began).Seconds(), 0.8*float64(done.Done.Bytes)/2/float64(done.Rate), "two nodes receive at the rate")
+		target := "met"
 		if ratio > 2 {
-			t.Errorf("%s: the p99 during the balance is %.2f times that before", rule, ratio)
+			target = "MISSED"
 		}
+		table.Add(rule, client.Bytes(done.Done.Bytes), ended.Sub(began), fine(percentile(before, 0.5)), fine(percentile(during, 0.5)),
+			fine(percentile(before, 0.99)), fine(percentile(during, 0.99)), fmt.Sprintf("%.2f", ratio), target)
+		require.Greater(t, ended.Sub(began).Seconds(), 0.8*float64(done.Done.Bytes)/2/float64(done.Rate), "two nodes receive at the rate")
 		require.NoError(t, c.Close())
 	}
 }
