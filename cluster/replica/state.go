@@ -67,6 +67,9 @@ func (p *Partition) State(now time.Time) partition.PartitionState {
 	}
 	s.LastStableOffset = min(p.log.LastStableOffset(), s.HighWatermark)
 	s.Damaged = p.unrepairedDamage()
+	if p.failed != nil {
+		s.Failed = p.failed.Error()
+	}
 	if p.rec != nil {
 		s.LeaderEpoch = p.rec.LeaderEpoch
 	}

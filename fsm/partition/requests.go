@@ -260,6 +260,7 @@ type PartitionState struct {
 	LocalStart       int64          // start of the log on this node; above LogStartOffset only if the partition is tiered
 	Size             int64          // bytes of the log's segments
 	Quarantined      string         // reason for the quarantine, if any
+	Failed           string         // why the log is offline, if it is
 	Damaged          string         // description of unrepaired log corruption, if any
 	Uncleanable      string         // reason that compaction fails, if it does
 	AwaitsRemote     string         // why the replica cannot restart at the remote end yet, if it has to

@@ -19,6 +19,7 @@ type WhatIf struct {
 	Replicas    []int32
 	NewReplicas []int32 // empty except during a joint-quorum reassignment
 	ISR, ELR    []int32
+	Missing     []int32 // replicas with committed records that the leader lacks, which blocks acks=all
 
 	LogStart      int64 // first offset that may be read
 	HighWatermark int64 // what is below is committed
@@ -31,10 +32,11 @@ type WhatIf struct {
 type Copy struct {
 	ID      int32
 	Start   int64 // local log start offset of a tiered partition; else 0
-	End     int64 // next offset to append; -1 unknown
+	End     int64 // next offset to append, or where it diverges from the leader's log; -1 unknown
 	Flushed int64 // end of the prefix that is on disk; -1 unknown
 	Trusted bool  // certified: it has lost no acknowledged records, so it may vote
 	Alive   bool  // registered, unfenced and not shutting down: it may be elected
+	Stuck   bool  // it cannot be expected to follow a leader, so it counts for no commit and no vote
 }
 
 // Voter is one voter of the metadata log.
@@ -133,6 +135,9 @@ func (w *WhatIf) WhyOffline(down []int32) string {
 		}
 		return "no in-sync or eligible replica is left"
 	}
+	if id, blocked := w.blockedBy(left); blocked {
+		return fmt.Sprintf("node %d has committed records that the leader lacks, and an operator must choose a log", id)
+	}
 	if set, need := w.belowQuorum(left); need > 0 {
 		return fmt.Sprintf("%d of %d replicas are left, and a commit needs %d", len(left.among(set)), len(set), need)
 	}
@@ -159,14 +164,19 @@ func (w *WhatIf) IfPowerLost(r Range) Fate {
 // survivors are the replicas that can lead and vote once some nodes are down.
 type survivors struct {
 	copies        []Copy
-	hasController bool // the metadata log still has a majority, so leaders are elected and dead replicas leave the ISR
+	stuck         []Copy // alive, but not among copies
+	hasController bool   // the metadata log still has a majority, so leaders are elected and dead replicas leave the ISR
 }
 
 func (w *WhatIf) left(down []int32) survivors {
 	isDown := func(id int32, alive bool) bool { return !alive || slices.Contains(down, id) }
 	var s survivors
 	for _, c := range w.Copies {
-		if !isDown(c.ID, c.Alive) {
+		switch {
+		case isDown(c.ID, c.Alive):
+		case c.Stuck:
+			s.stuck = append(s.stuck, c)
+		default:
 			s.copies = append(s.copies, c)
 		}
 	}
@@ -200,10 +210,11 @@ func (w *WhatIf) candidates(left survivors) []Copy {
 		return nil
 	}
 	if w.Rule.ElectBy() == metadata.RuleISR {
-		if in := left.among(w.ISR); len(in) > 0 {
+		alive := survivors{copies: slices.Concat(left.copies, left.stuck)} // this election does not look at the logs
+		if in := alive.among(w.ISR); len(in) > 0 {
 			return in
 		}
-		return left.among(w.ELR)
+		return alive.among(w.ELR)
 	}
 	old, both := w.trusted(w.Replicas, left), slices.Concat(w.Replicas, w.NewReplicas)
 	enough := len(old) >= metadata.Majority(len(w.Replicas))
@@ -221,11 +232,12 @@ func (w *WhatIf) trusted(set []int32, left survivors) []Copy {
 	return slices.DeleteFunc(left.among(set), func(c Copy) bool { return !c.Trusted })
 }
 
-// keptByLeader reports whether every possible leader has the range. Every candidate has what is committed: the election
-// rules ensure it, whatever positions were last reported to the leader.
+// keptByLeader reports whether every possible leader has the range. Every candidate that is not stuck has what is committed:
+// the election rules ensure it, whatever positions were last reported to the leader.
 func (w *WhatIf) keptByLeader(r Range, left survivors) bool {
 	if r.Committed {
-		return true
+		lacks := func(c Copy) bool { return c.Stuck && c.End < r.End }
+		return r.InStore || w.survives(left) || !slices.ContainsFunc(w.candidates(left), lacks)
 	}
 	if w.survives(left) {
 		return slices.Contains(r.Holders, w.Leader)
@@ -246,6 +258,9 @@ func (w *WhatIf) keptByLeader(r Range, left survivors) bool {
 
 // commits reports whether records are committed again once the surviving replicas have caught up.
 func (w *WhatIf) commits(left survivors) bool {
+	if _, blocked := w.blockedBy(left); blocked {
+		return false
+	}
 	if _, need := w.belowQuorum(left); need > 0 {
 		return false
 	}
@@ -253,6 +268,16 @@ func (w *WhatIf) commits(left survivors) bool {
 		return true
 	}
 	return len(left.among(w.ISR)) == len(w.ISR) // without a controller, dead replicas stay in the ISR
+}
+
+// blockedBy returns a replica of Missing that keeps blocking acks=all. Only a change of the leader lifts that, until the replica fetches.
+func (w *WhatIf) blockedBy(left survivors) (id int32, blocked bool) {
+	for _, id := range w.Missing {
+		if w.survives(left) || slices.ContainsFunc(left.stuck, func(c Copy) bool { return c.ID == id }) {
+			return id, true
+		}
+	}
+	return metadata.NoNode, false
 }
 
 // belowQuorum returns a replica set with too few survivors for a commit, and how many a commit needs; 0 if there is no such set.
@@ -271,12 +296,15 @@ func (w *WhatIf) belowQuorum(left survivors) (set []int32, need int) {
 }
 
 // heldBy reports whether a replica that is not down has the range: its log is known to reach that far, or the range is
-// committed and the replica is in the ISR or ELR.
+// committed and the replica is in the ISR or ELR, and not known to diverge.
 func (w *WhatIf) heldBy(r Range, down []int32) bool {
 	survives := func(id int32) bool { return !slices.Contains(down, id) }
 	if slices.ContainsFunc(r.Holders, survives) {
 		return true
 	}
 	byMembership := r.Committed && w.Rule.ElectBy() == metadata.RuleISR
-	return byMembership && slices.ContainsFunc(slices.Concat(w.ISR, w.ELR), survives)
+	return byMembership && slices.ContainsFunc(slices.Concat(w.ISR, w.ELR), func(id int32) bool {
+		diverges := slices.ContainsFunc(w.Copies, func(c Copy) bool { return c.ID == id && c.Stuck && c.End >= 0 })
+		return survives(id) && !diverges && !slices.Contains(w.Missing, id)
+	})
 }

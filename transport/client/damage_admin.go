@@ -18,7 +18,7 @@ type (
 	DamagedRange = dialect.DamagedRange
 	// DamageFacts is what a node knows of damage on its disk.
 	DamageFacts = dialect.DamageFacts
-	// ReplicaIntegrity is what a node knows of the bytes of its own replica.
+	// ReplicaIntegrity is what a node knows of the contents of its own replica.
 	ReplicaIntegrity = dialect.ReplicaIntegrity
 	// ScrubFinding is a replica that a scrub did not simply find intact.
 	ScrubFinding = dialect.ScrubFinding

@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"slices"
@@ -24,7 +25,9 @@ type Safety struct {
 
 	Topic       string         `json:"-"`
 	LeaderEpoch int32          `json:"-"`
-	Facts       promise.WhatIf `json:"-"` // for evaluating other failures
+	Facts       promise.WhatIf `json:"-"` // for evaluating other failures; a copy ends where its replica is excluded
+
+	logs replicaLogs
 }
 
 // ReplicaSafety is the state of one replica.
@@ -36,6 +39,8 @@ type ReplicaSafety struct {
 	InSync  bool  `json:"inSync"`
 
 	Integrity *dialect.ReplicaIntegrity `json:"integrity"` // nil: unknown, because its node did not respond or is too old
+
+	Excluded *Exclusion `json:"excluded,omitempty"` // nil: all of its log counts
 }
 
 // RangeSafety is a run of records held by the same replicas.
@@ -89,10 +94,7 @@ func (c *Client) Safety(ctx context.Context, topic string, number int32, down []
 		if p.Info.Rule == "" {
 			return nil, fmt.Errorf("the nodes do not report the commit rule of %s: %w", topic, ErrNotCordwood)
 		}
-		s := Judge(factsOf(p, cluster, positions[p.Number]), down)
-		s.addIntegrity(positions[p.Number].integrity, down)
-		s.Topic, s.Partition, s.LeaderEpoch = topic, p.Number, p.LeaderEpoch
-		out = append(out, s)
+		out = append(out, safetyOf(p, cluster, positions[p.Number], down))
 	}
 	return out, nil
 }
@@ -261,20 +263,29 @@ type Loss struct {
 	LogEnd  int64   // of the leader; exclusive
 	Records int64   // lower bound on the acknowledged records that are lost
 	Silent  []int32 // unreachable replicas, which may hold more
+	Stuck   []int32 // quarantined and failed replicas, which take no part in the election
 }
 
 // UncleanElection returns what is lost if to leads, or without a choice (metadata.NoNode) the most complete replica.
 func (s *Safety) UncleanElection(to int32) Loss {
 	l := Loss{Leader: metadata.NoNode, LogEnd: -1}
 	for _, c := range s.Facts.Copies {
+		if own, responded := s.logs.own[c.ID]; responded {
+			c.End = own.end // an elected replica keeps all of its log
+		}
+		integrity := s.logs.integrity[c.ID]
 		wanted := to == metadata.NoNode || to == c.ID
-		if wanted && c.Alive && c.End > l.LogEnd && slices.Contains(s.Facts.Replicas, c.ID) {
+		switch {
+		case c.End < 0:
+			l.Silent = append(l.Silent, c.ID)
+		case integrity.Failed != "" || integrity.Quarantined != "":
+			l.Stuck = append(l.Stuck, c.ID)
+		case !wanted || !c.Alive || !slices.Contains(s.Facts.Replicas, c.ID):
+		case l.Leader == metadata.NoNode || cmp.Or(s.logs.compareEpochs(c.ID, l.Leader), cmp.Compare(c.End, l.LogEnd)) > 0:
 			l.Leader, l.LogEnd = c.ID, c.End
 		}
-		if c.End < 0 {
-			l.Silent = append(l.Silent, c.ID)
-		}
 	}
-	l.Records = max(0, max(0, s.HighWatermark)-max(l.LogEnd, s.Facts.RemoteEnd))
+	beyondEnd := max(0, s.HighWatermark) - max(l.LogEnd, s.Facts.RemoteEnd)
+	l.Records = max(0, beyondEnd, s.logs.lostBy(l.Leader, s.Facts.RemoteEnd))
 	return l
 }

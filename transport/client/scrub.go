@@ -21,7 +21,7 @@ const scrubPollInterval = 200 * time.Millisecond
 const (
 	ScrubIntact  = "intact"  // every replica was read, and whatever was damaged is repaired
 	ScrubDamaged = "damaged" // something is not repaired, or was given up
-	ScrubUnknown = "unknown" // nothing is known to be damaged, but not everything was read or is certified
+	ScrubUnknown = "unknown" // nothing is known to be damaged, but some replica was not read, is not certified or is quarantined
 )
 
 // NodeScrub is the result of a scrub on one node.
@@ -163,7 +163,8 @@ func mayBeRepairedSoon(status *dialect.ScrubStatus) bool {
 	}
 	unlisted := status.Damaged+status.Unread+status.Repaired > len(status.Findings)
 	return status.Damaged > 0 && unlisted || slices.ContainsFunc(status.Findings, func(f dialect.ScrubFinding) bool {
-		return f.Damaged != "" || f.Uncertified || slices.ContainsFunc(f.Ranges, inProgress)
+		awaitsCertification := f.Uncertified && f.Quarantined == ""
+		return f.Damaged != "" || awaitsCertification || slices.ContainsFunc(f.Ranges, inProgress)
 	})
 }
 

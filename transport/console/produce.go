@@ -107,13 +107,14 @@ func (q *apiRequest) traceReplication(topic string, partition int32, offset int6
 				out = append(out, Reached{nodeName(c.ID), -1, -1})
 			}
 			r := &out[i]
-			if r.Memory < 0 && c.LogEnd > offset {
+			if r.Memory < 0 && c.CopyEnd() > offset {
 				r.Memory = at
 			}
-			if r.Disk < 0 && c.Flushed > offset {
+			if r.Disk < 0 && min(c.Flushed, c.CopyEnd()) > offset {
 				r.Disk = at
 			}
-			replicated = replicated && (r.Memory >= 0 || !all[0].Facts.Copies[i].Alive)
+			fetches := all[0].Facts.Copies[i].Alive && !all[0].Facts.Copies[i].Stuck
+			replicated = replicated && (r.Memory >= 0 || !fetches)
 		}
 		if replicated || time.Now().After(deadline) || !client.Pause(q, pause) {
 			return out

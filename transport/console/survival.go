@@ -34,6 +34,8 @@ type Copy struct {
 	Flushed int64  `json:"flushed"`         // flushed offset; -1 unknown
 	State   string `json:"state"`           // leads, in sync, behind, down, dead or no power
 	Start   int64  `json:"start,omitempty"` // local log start offset, if the partition is tiered
+
+	Excluded *client.Exclusion `json:"excluded,omitempty"` // why it does not count as a copy from an offset on
 }
 
 // Range is an offset range held by the same replicas.
@@ -95,6 +97,7 @@ func survival(s *client.Safety, down []int32, power bool) *Survival {
 	var survivors []int32
 	for i, r := range s.Replicas {
 		c := Copy{Node: r.ID, Name: nodeName(r.ID), End: r.LogEnd, Flushed: r.Flushed, Start: s.Facts.Copies[i].Start}
+		c.Excluded = r.Excluded
 		alive := s.Facts.Copies[i].Alive
 		switch {
 		case slices.Contains(down, r.ID) && power:
@@ -178,9 +181,10 @@ func rangeOf(s *client.Safety, r *client.RangeSafety, survivors []int32, power b
 	return x, uncertain
 }
 
+// unreachableReplicas returns the replicas of which it is unknown what they hold.
 func unreachableReplicas(s *client.Safety) (ids []int32) {
 	for _, c := range s.Replicas {
-		if c.LogEnd < 0 {
+		if c.LogEnd < 0 || c.Excluded.Unknown() {
 			ids = append(ids, c.ID)
 		}
 	}
@@ -216,7 +220,9 @@ func describeSurvival(s *client.Safety, down, survivors []int32, sums map[string
 			map[bool]string{true: "comes", false: "come"}[len(down) == 1]), "No remaining node has them." + blocked
 	case sums[fateUncertain] > 0:
 		return levelCritical, fmt.Sprintf("%s acknowledged records would be lost, unless %s still has them", thousands(sums[fateUncertain]),
-			strings.ReplaceAll(joinAnd(nodeNames(unreachableReplicas(s))), " and ", " or ")), "Its log end offset is unknown." + blocked
+			strings.ReplaceAll(joinAnd(nodeNames(unreachableReplicas(s))), " and ", " or ")), "It is unknown what it holds." + blocked
+	case len(s.Facts.Missing) > 0:
+		return describeMissing(s)
 	case blocked != "" && s.Facts.WhyOffline(nil) != "":
 		return levelCritical, "Writes are already blocked, with or without " + nodes, blocked[1:]
 	case blocked != "":
@@ -234,6 +240,11 @@ func describeSurvival(s *client.Safety, down, survivors []int32, sums map[string
 	return levelOK, "Nothing is lost without " + nodes, text
 }
 
+func describeMissing(s *client.Safety) (level, title, text string) {
+	return levelCritical, "The leader lacks acknowledged records that are on " + joinAnd(nodeNames(s.Facts.Missing)),
+		"Keep all replicas, and follow cordwood health."
+}
+
 // withoutIntactCopy counts the acknowledged records of which only damaged copies are known.
 func withoutIntactCopy(s *client.Safety) (records int64) {
 	for i := range s.Ranges {
@@ -248,8 +259,11 @@ func withoutIntactCopy(s *client.Safety) (records int64) {
 func describeCurrent(s *client.Safety, survivors []int32, sums map[string]int64) (level, title, text string) {
 	const hint = "Click a node to simulate its failure."
 	var failed, behind []int32
+	var excluded []string
 	for _, r := range s.Replicas {
 		switch {
+		case r.Excluded != nil:
+			excluded = append(excluded, nodeName(r.ID)+" ("+r.Excluded.State+")")
 		case !slices.Contains(survivors, r.ID):
 			failed = append(failed, r.ID)
 		case !r.InSync:
@@ -261,6 +275,8 @@ func describeCurrent(s *client.Safety, survivors []int32, sums map[string]int64)
 	switch {
 	case unavailable > 0:
 		return levelCritical, thousands(unavailable) + " acknowledged records are on no reachable node", restartHint(failed) + hint
+	case len(s.Facts.Missing) > 0:
+		return describeMissing(s)
 	case why != "":
 		title = "Nothing can be written: " + why
 		if s.Leader < 0 {
@@ -276,6 +292,8 @@ func describeCurrent(s *client.Safety, survivors []int32, sums map[string]int64)
 		return levelInfo, "Unknown: no replica responds", "Retrying."
 	case unreplicated > 0:
 		return levelRisk, thousands(unreplicated) + " acknowledged records are on one replica", "Do not stop the node that has them. " + hint
+	case len(excluded) > 0:
+		return levelWarning, "Not a complete copy: " + joinAnd(excluded) + ". Keep the others running", hint
 	case len(failed) > 0:
 		return levelWarning, "Nothing is lost, but " + joinAnd(nodeNames(failed)) + isOrAre(len(failed)) + "down. Keep the others running", hint
 	case len(behind) > 0:

@@ -128,3 +128,16 @@ func TestAgreesWithTheCommandLine(t *testing.T) {
 		}
 	}
 }
+
+func TestNeverReassuresAboutAQuarantinedReplica(t *testing.T) {
+	ends := [3]int64{100, 100, 100}
+	f := whatIf(metadata.RuleQuorum, 100, ends, ends)
+	f.Copies[2].Stuck = true
+	s := client.Judge(f, nil)
+	s.Replicas[2].Excluded = &client.Exclusion{State: client.ExcludedQuarantined, From: 100}
+	require.Equal(t, "Not a complete copy: n3 (quarantined). Keep the others running", survival(&s, nil, false).Title)
+
+	f.Missing = []int32{3}
+	require.Equal(t, "The leader lacks acknowledged records that are on n3", judged(f, false).Title)
+	require.Equal(t, "The leader lacks acknowledged records that are on n3", judged(f, false, 3).Title)
+}

@@ -65,6 +65,8 @@ type ScrubFinding struct {
 	Error     string         `json:"error,omitempty"`   // why it was not read completely
 
 	Uncertified bool `json:"uncertified,omitempty"` // it may lack records that it has acknowledged; counts as unread
+
+	Quarantined string `json:"quarantined,omitempty"` // why its records are not the leader's; counts as unread
 }
 
 // RepairBlocker is why a damaged range is not repaired yet.
@@ -87,11 +89,22 @@ type DamagedRange struct {
 	Detail     string        `json:"detail,omitempty"` // explains Blocker
 }
 
-// ReplicaIntegrity is the body of TagReplicaIntegrity: what a node knows of the bytes of its own replica.
+// ReplicaIntegrity is the body of TagReplicaIntegrity: what a node knows of the contents of its own replica.
 type ReplicaIntegrity struct {
 	Damaged   []DamagedRange `json:"damaged"`             // by offset
 	Truncated bool           `json:"truncated,omitempty"` // further ranges follow the listed ones
 	Scrubbed  int64          `json:"scrubbed"`            // when its last complete scrub began, Unix milliseconds; 0: never
+
+	// Older nodes omit the following.
+	Epochs      []EpochEnd `json:"epochs,omitempty"`      // the newest first; a bounded list
+	Quarantined string     `json:"quarantined,omitempty"` // why it has stopped fetching
+	Failed      string     `json:"failed,omitempty"`      // why its log is offline
+}
+
+// EpochEnd is a leader epoch of a log, with the exclusive end of its records.
+type EpochEnd struct {
+	Epoch int32 `json:"epoch"`
+	End   int64 `json:"end"`
 }
 
 // DamageFacts is what a node knows of damage on its disk. The lists are bounded and omit the topics that ACLs hide; the counts do not.

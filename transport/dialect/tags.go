@@ -258,7 +258,8 @@ var fields = []privateField{
 		"request, JSON: scrub this node's replicas, or give up damaged offsets of a partition that it leads; when listing, the id of a scrub; " +
 			"response, JSON: the lost offsets, or the scrub's progress and findings. It is not forwarded. Kafka's lists are empty then"},
 	{TagReplicaIntegrity, "DescribeQuorum", "both", "partition of the response",
-		"request: a flag; response, JSON: the damaged ranges of the node's own replica, and when it was last scrubbed"},
+		"request: a flag; response, JSON: the damaged ranges of the node's own replica, when it was last scrubbed, " +
+			"its newest leader epochs with their end offsets, and why it is quarantined or has failed"},
 
 	{TagRepair, "OffsetForLeaderEpoch", "both", "",
 		"between nodes, without topics; request: topic id, partition int32, first and end offset int64 each, their leader epoch int32, " +

@@ -8,6 +8,7 @@ import (
 
 	"github.com/prometheus/client_golang/prometheus"
 
+	"cordwood/fsm/partition"
 	"cordwood/logstore"
 	"cordwood/logstore/record"
 	"cordwood/transport/dialect"
@@ -41,12 +42,31 @@ func (s *Scrubber) Integrity(topic record.TopicID) map[int32]dialect.ReplicaInte
 	for _, log := range s.opt.Dir.Logs() {
 		if log.ID().Topic == topic {
 			ranges := s.ranges(log)
+			state, _ := s.opt.Replicas.State(log.ID())
 			replicas[log.ID().Partition] = dialect.ReplicaIntegrity{
 				Damaged: bounded(ranges), Truncated: len(ranges) > maxListed, Scrubbed: log.ScrubState().Completed,
+				Epochs: newestEpochs(log), Quarantined: quarantineOf(&state), Failed: state.Failed,
 			}
 		}
 	}
 	return replicas
+}
+
+func newestEpochs(log *logstore.Log) (epochs []dialect.EpochEnd) {
+	epoch, end := log.EpochEnd(log.LastEpoch())
+	for epoch >= 0 && len(epochs) < maxListed {
+		epochs = append(epochs, dialect.EpochEnd{Epoch: epoch, End: end})
+		epoch, end = log.EpochEnd(epoch - 1)
+	}
+	return epochs
+}
+
+// quarantineOf returns why a replica is quarantined. Once it leads, its log is the partition's.
+func quarantineOf(state *partition.PartitionState) string {
+	if state.Leader {
+		return ""
+	}
+	return state.Quarantined
 }
 
 // GiveUp implements api.DamageAdmin.

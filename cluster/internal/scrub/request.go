@@ -159,7 +159,7 @@ func (s *Scrubber) ScrubStatus(id string) (dialect.ScrubStatus, error) {
 		switch f := s.finding(&r.replicas[i]); {
 		case len(f.Ranges)+len(f.GivenUp) > 0 || f.Damaged != "":
 			damaged = append(damaged, f)
-		case f.Error != "" || f.Uncertified:
+		case f.Error != "" || f.Uncertified || f.Quarantined != "":
 			unread = append(unread, f)
 		case f.Found+f.Rebuilt > 0:
 			repaired = append(repaired, f)
@@ -178,6 +178,7 @@ func (s *Scrubber) finding(r *replicaScrub) dialect.ScrubFinding {
 		f.Damaged, _ = r.log.Damaged()
 		if state, hosted := s.opt.Replicas.State(r.before.ID); hosted {
 			f.Damaged = cmp.Or(f.Damaged, state.Damaged) // the log forgets its damage when the repair begins
+			f.Quarantined, f.Error = quarantineOf(&state), state.Failed
 		}
 		if err := r.log.CheckProducerState(); err != nil && len(f.Ranges) == 0 {
 			f.Damaged = cmp.Or(f.Damaged, err.Error())
@@ -191,6 +192,11 @@ func (s *Scrubber) finding(r *replicaScrub) dialect.ScrubFinding {
 	// Valid bytes do not prove a complete log. Certification does, and unlike the report of damage it survives a restart.
 	shouldBeComplete := rec.IsReplica(s.opt.NodeID) && !rec.Copying(s.opt.NodeID)
 	f.Uncertified = shouldBeComplete && !metadata.Trusted(rec, s.opt.NodeID, image.Broker)
+	for _, m := range rec.Missing {
+		if m.Replica == s.opt.NodeID && f.Quarantined == "" { // a restart forgets the quarantine until the next fetch
+			f.Quarantined = fmt.Sprintf("the leader lacks its committed records from offset %d on", m.From)
+		}
+	}
 	for _, lost := range rec.Lost {
 		if !slices.Contains(r.before.Lost, lost) {
 			f.GivenUp = append(f.GivenUp, dialect.OffsetRange{From: lost.From, End: lost.End})

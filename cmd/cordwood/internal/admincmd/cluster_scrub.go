@@ -26,7 +26,8 @@ func newClusterScrub(a *cli.App) *cobra.Command {
 			"and raft's files. They read at storage.scrub_rate, repair damage from other replicas, and stop soon after this command " +
 			"does. --timeout limits only the wait for repairs. It requires Alter and Describe on the cluster.\n\n" +
 			"Exit codes: 0 every replica was read and is intact, perhaps after a repair; 20 something is still damaged, or its records " +
-			"were given up; 8 some replica was not read, because its node is down or too old, or is not certified as complete.",
+			"were given up; 8 some replica was not read, because its node is down or too old, or it is quarantined or not " +
+			"certified as complete.",
 		Example: "  cordwood cluster scrub\n  cordwood cluster scrub orders -o json",
 		Args:    cli.Takes(0, 1, "a topic name"), ValidArgsFunction: a.CompleteTopics,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -171,6 +172,9 @@ func findingNotes(f *client.ScrubFinding) (notes []string) {
 	}
 	if f.Rebuilt > 0 {
 		notes = append(notes, "rebuilt "+cli.Count(f.Rebuilt, "damaged index or state file"))
+	}
+	if f.Quarantined != "" {
+		notes = append(notes, "quarantined, so not a copy of the leader's log: "+f.Quarantined)
 	}
 	if f.Uncertified {
 		notes = append(notes, "may lack records: no leader has certified it as complete")

@@ -112,11 +112,15 @@ func confirmLoss(ctx context.Context, a *cli.App, o *electOptions) error {
 		}
 		return err
 	})
+	stuck := ""
+	if len(loss.Stuck) > 0 {
+		stuck = fmt.Sprintf("; the replicas on nodes %s are quarantined or have failed, and cannot be elected", client.IDList(loss.Stuck))
+	}
 	switch {
 	case err != nil:
 		return err
 	case loss.Leader == metadata.NoNode:
-		f := cli.NewFailure(cli.ExitRefused, "%s/%d: no candidate replica responds", o.topic, o.partition)
+		f := cli.NewFailure(cli.ExitRefused, "%s/%d: no candidate replica responds%s", o.topic, o.partition, stuck)
 		f.Kafka = "ELIGIBLE_LEADERS_NOT_AVAILABLE"
 		return f
 	}
@@ -125,6 +129,7 @@ func confirmLoss(ctx context.Context, a *cli.App, o *electOptions) error {
 	if len(loss.Silent) > 0 {
 		summary += fmt.Sprintf(", and everything that only the replicas on nodes %s hold, which do not respond", client.IDList(loss.Silent))
 	}
+	summary += stuck
 	if o.acceptLoss >= 0 {
 		if o.acceptLoss != loss.Records {
 			return cli.NewFailure(cli.ExitRefused, "%s; --accept-loss says %d: nothing was changed", summary, o.acceptLoss)

@@ -125,6 +125,12 @@ func copyState(replica client.ReplicaSafety, offsets client.OffsetRange) string 
 	if replica.Integrity == nil {
 		return copyUnknown
 	}
+	if e := replica.Excluded; e != nil && e.From < offsets.End {
+		if e.Unknown() || e.From > offsets.From {
+			return copyUnknown
+		}
+		return copyAbsent
+	}
 	damaged := int64(0)
 	for _, r := range replica.Integrity.Damaged {
 		damaged += max(0, min(r.End, offsets.End)-max(r.From, offsets.From))

@@ -76,6 +76,7 @@ func newTopicSafety(a *cli.App) *cobra.Command {
 			"  offline  no record is lost, but the partition accepts no writes until some of the nodes are back\n" +
 			"  lost     no surviving node has the records, or a leader without them is elected\n\n" +
 			"Damaged copies do not count. Damage that nobody has read is unknown until a scrub, whose time is shown for each replica.\n" +
+			"Nor does a log count from where it diverges from the leader's, if it has failed, or as far as it cannot be compared.\n" +
 			"--if-down assumes that these nodes are killed now and do not come back.",
 		Example:           "  cordwood topic safety orders\n  cordwood topic safety orders/0 --if-down 1,2 -o json",
 		ValidArgsFunction: a.CompleteTopics,

@@ -23,11 +23,12 @@ const (
 
 // Fills of a lane.
 const (
-	onDisk      = "█"
-	inMemory    = "▒"
-	absent      = "·"
-	unknownFill = "?"
-	damagedFill = "X"
+	onDisk       = "█"
+	inMemory     = "▒"
+	absent       = "·"
+	unknownFill  = "?"
+	damagedFill  = "X"
+	divergedFill = "!"
 )
 
 // safetyDiagram draws one lane for each replica, and a table of what is lost if nodes die.
@@ -51,16 +52,36 @@ func (v *safetyDiagram) write(w io.Writer) {
 	if at := v.watermark(widths); at >= 0 {
 		fmt.Fprintf(w, "%s▲ HW\n", strings.Repeat(" ", margin+at))
 	}
-	fmt.Fprintf(w, "%s on disk   %s in memory   %s not there%s\n\n", onDisk, inMemory, absent, v.damageLegend())
+	fmt.Fprintf(w, "%s on disk   %s in memory   %s not there%s\n\n", onDisk, inMemory, absent, v.faultLegend())
 	v.writeOutcomes(w)
+	v.writeExclusions(w)
 	v.writeIntegrity(w)
 }
 
-func (v *safetyDiagram) damageLegend() string {
+func (v *safetyDiagram) faultLegend() (legend string) {
 	if slices.ContainsFunc(v.Ranges, func(r client.RangeSafety) bool { return len(r.Damaged) > 0 }) {
-		return "   " + damagedFill + " damaged"
+		legend += "   " + damagedFill + " damaged"
 	}
-	return ""
+	if slices.ContainsFunc(v.Replicas, func(r client.ReplicaSafety) bool { return r.Excluded != nil && !r.Excluded.Unknown() }) {
+		legend += "   " + divergedFill + " other records"
+	}
+	return legend
+}
+
+// writeExclusions writes which logs do not count, and why.
+func (v *safetyDiagram) writeExclusions(w io.Writer) {
+	for _, r := range v.Replicas {
+		if e := r.Excluded; e != nil {
+			why := cmp.Or(e.Detail, "its log diverges there")
+			if e.State == client.ExcludedUnverified {
+				why = "it is unknown whether its log matches the leader's"
+			}
+			_, _ = fmt.Fprintf(w, "node %d does not count from offset %d on: %s\n", r.ID, e.From, why)
+		}
+		if slices.Contains(v.Facts.Missing, r.ID) {
+			_, _ = fmt.Fprintf(w, "node %d has acknowledged records that the leader lacks: see cordwood health\n", r.ID)
+		}
+	}
 }
 
 // writeIntegrity writes when each replica was last scrubbed, and its damaged ranges.
@@ -191,6 +212,10 @@ func (v *safetyDiagram) lane(r client.ReplicaSafety, widths []int) string {
 		switch {
 		case r.LogEnd < 0:
 			fill = unknownFill
+		case r.Excluded.Unknown() && records.From >= r.CopyEnd():
+			fill = unknownFill
+		case r.CopyEnd() <= records.From && records.From < r.LogEnd:
+			fill = divergedFill
 		case slices.Contains(records.Damaged, r.ID):
 			fill = damagedFill
 		case slices.Contains(records.OnDisk, r.ID):
@@ -209,7 +234,9 @@ func (v *safetyDiagram) note(r client.ReplicaSafety) string {
 		return "no response"
 	}
 	s := fmt.Sprintf("end %d  on disk %s", r.LogEnd, cli.IntOrDash(r.Flushed))
-	if behind := v.furthest() - r.LogEnd; behind > 0 {
+	if r.Excluded != nil {
+		s += "  " + r.Excluded.State
+	} else if behind := v.furthest() - r.LogEnd; behind > 0 {
 		s += fmt.Sprintf("  %d behind", behind)
 	}
 	if v.Rule.ElectBy() == metadata.RuleQuorum && !r.Trusted {
@@ -221,7 +248,7 @@ func (v *safetyDiagram) note(r client.ReplicaSafety) string {
 func (v *safetyDiagram) furthest() int64 {
 	end := int64(0)
 	for _, r := range v.Replicas {
-		end = max(end, r.LogEnd)
+		end = max(end, r.CopyEnd())
 	}
 	return end
 }

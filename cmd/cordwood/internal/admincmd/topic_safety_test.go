@@ -56,3 +56,18 @@ func TestSafetyPicture(t *testing.T) {
 		t.Error(text)
 	}
 }
+
+func TestGiveUpDoesNotTakeOtherRecordsForACopy(t *testing.T) {
+	for excluded, want := range map[client.Exclusion]string{
+		{State: client.ExcludedQuarantined, From: 10}: copyAbsent,
+		{State: client.ExcludedQuarantined, From: 15}: copyUnknown,
+		{State: client.ExcludedQuarantined, From: 20}: copyNoDamage,
+		{State: client.ExcludedFailed}:                copyUnknown,
+		{State: client.ExcludedUnverified}:            copyUnknown,
+	} {
+		replica := client.ReplicaSafety{LogEnd: 100, Integrity: &client.ReplicaIntegrity{}, Excluded: &excluded}
+		if got := copyState(replica, client.OffsetRange{From: 10, End: 20}); got != want {
+			t.Errorf("%+v: %q, want %q", excluded, got, want)
+		}
+	}
+}

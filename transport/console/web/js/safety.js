@@ -22,6 +22,8 @@ const levels = { leads: 'ok', 'in sync': 'ok', behind: 'wait' };
 
 /** Maps an offset to a logarithmic position, so that recent records get the most space. */
 const position = (p, newest) => (offset) => 1 - Math.log1p((newest - offset) / 4) / Math.log1p(Math.max(1, newest - p.start) / 4);
+/** The offset up to which a replica has the leader's records. */
+const copyEnd = (r) => r.excluded?.from ?? r.end;
 const pct = (x) => `${(Math.max(0, Math.min(1, x)) * 100).toFixed(2)}%`;
 
 /** Merges adjacent ranges with the same outcome, so that short-lived ones do not make the table flicker. */
@@ -103,7 +105,7 @@ export function safety(topic) {
 	}
 
 	function draw(p) {
-		const newest = Math.max(p.high, ...p.copies.map((r) => r.end), 0),
+		const newest = Math.max(p.high, ...p.copies.map(copyEnd), 0),
 			at = position(p, newest);
 		announce(p.level, p.title, p.text);
 		attr(powerButton, 'aria-pressed', String(power));
@@ -128,10 +130,10 @@ export function safety(topic) {
 					isDown = r.state === 'down';
 				attr(button, 'aria-pressed', String(dies));
 				button.disabled = isDown;
-				setStatus(button.firstChild, levels[r.state] || 'bad');
-				setText(state, stateLabels[r.state] || r.state);
+				setStatus(button.firstChild, (!r.excluded && levels[r.state]) || 'bad');
+				setText(state, (!dies && r.excluded?.state) || stateLabels[r.state] || r.state);
 				const start = r.start ?? 0,
-					end = Math.max(start, dies && power ? Math.min(r.end, r.flushed) : r.end),
+					end = Math.max(start, dies && power ? Math.min(copyEnd(r), r.flushed) : copyEnd(r)),
 					flushed = Math.max(start, Math.min(r.flushed, end)),
 					left = Math.max(0, at(start));
 				rects.disk.style.x = pct(left);
@@ -141,7 +143,7 @@ export function safety(topic) {
 				rects.high.style.x = `calc(${pct(at(Math.max(0, p.high)))} - 1px)`;
 				rects.disk.style.opacity = rects.mem.style.opacity = dies || isDown ? 0.28 : 1;
 				setText(note.firstChild, r.end < 0 ? 'no response' : int(r.end));
-				const behind = newest - r.end;
+				const behind = newest - copyEnd(r);
 				setText(note.lastChild, r.end < 0 ? '' : behind > 0 ? `${short(behind)} behind` : 'newest');
 			},
 		);
