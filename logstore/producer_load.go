@@ -278,10 +278,9 @@ func (l *Log) removeSnapshots(which func(offset int64) bool) error {
 	return nil
 }
 
-// syncFirstSnapshot makes the snapshot of the first segment durable, before the batches from which it could be rebuilt are deleted.
-// The caller holds maintenanceMu.
-func (l *Log) syncFirstSnapshot() error {
-	err := l.syncNamed(segmentPath(l.path, l.view.Load().segs[0].base, snapshotSuffix))
+// syncSnapshot makes a snapshot durable. It writes nothing new, so it works on a full disk. The caller holds maintenanceMu.
+func (l *Log) syncSnapshot(offset int64) error {
+	err := l.syncNamed(segmentPath(l.path, offset, snapshotSuffix))
 	if errors.Is(err, fs.ErrNotExist) { // compaction removes some, and a damaged log writes none
 		return nil
 	}

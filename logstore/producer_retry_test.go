@@ -99,3 +99,60 @@ func TestOnlyTheNewestDeletedSequencesArePassedOn(t *testing.T) {
 	deleted.keepNewest(2)
 	require.Equal(t, []int64{1, 3}, slices.Sorted(maps.Keys(deleted.byID)))
 }
+
+// The snapshot at the new log start is all that remains of the deleted batches, so no failure may leave them deleted without it.
+func TestRetryIsADuplicateAfterAFailedDeletion(t *testing.T) {
+	for _, failure := range []vfs.Rule{
+		{Op: vfs.OpOpenRW, Path: "*" + snapshotSuffix, Error: "EMFILE"},
+		{Op: vfs.OpSync, Path: "*" + snapshotSuffix, Error: "EIO"},
+	} {
+		for name, later := range map[string]int{"whole log": 0, "first segment": 1} {
+			t.Run(failure.Error+", "+name, func(t *testing.T) {
+				w := newCompactWorld(t, 1)
+				fault := vfs.NewFault(w.mem, vfs.FaultOptions{})
+				w.Dir.fs = fault
+				w.sendSequence(0)
+				for range later {
+					w.seal()
+					w.set("b", "1")
+				}
+				_, err := w.log.Flush()
+				require.NoError(t, err)
+				require.NoError(t, fault.SetRules(failure))
+				require.Error(t, w.log.RaiseStart(1))
+
+				w.log = w.reopen(vfs.CrashLose, 1, LossyPower, w.cfg)[0]
+				require.True(t, w.sendSequence(0).Duplicate)
+			})
+		}
+	}
+}
+
+func TestDeletionSucceedsOnceTheSnapshotCanBeSynced(t *testing.T) {
+	w := newCompactWorld(t, 1)
+	fault := vfs.NewFault(w.mem, vfs.FaultOptions{})
+	w.Dir.fs = fault
+	w.sendSequence(0)
+	require.NoError(t, fault.SetRules(vfs.Rule{Op: vfs.OpOpenRW, Path: "*" + snapshotSuffix, Error: "EMFILE", Times: 1}))
+	require.ErrorIs(t, w.log.RaiseStart(1), record.ErrNoDescriptor)
+	w.FreeReserve() // the directory is full from now on
+	require.NoError(t, w.log.RaiseStart(1))
+	require.Zero(t, w.log.Size())
+
+	w.log = w.reopen(vfs.CrashLose, 1, LossyPower, w.cfg)[0]
+	require.EqualValues(t, 1, w.log.StartOffset())
+	require.True(t, w.sendSequence(0).Duplicate)
+}
+
+// Until the start offset is durable, the old segment still counts, and the new one must not make its lost tail look like damage.
+func TestInterruptedDeletionOfUnsyncedRecordsIsNoDamage(t *testing.T) {
+	w := newCompactWorld(t, 1)
+	fault := vfs.NewFault(w.mem, vfs.FaultOptions{})
+	w.Dir.fs = fault
+	w.sendSequence(0)
+	require.NoError(t, fault.SetRules(vfs.Rule{Op: vfs.OpCreate, Path: stateFile + "*", Error: "EMFILE"}))
+	require.Error(t, w.log.RaiseStart(1))
+
+	w.log = w.reopen(vfs.CrashLose, 1, LossyPower, w.cfg)[0]
+	require.True(t, w.sendSequence(0).Duplicate)
+}

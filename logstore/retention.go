@@ -29,6 +29,9 @@ func (l *Log) raiseStart(start int64) error {
 	if start > v.end {
 		return l.wrapErr("raise the start of", fmt.Errorf("%w: %d is above the end %d", record.ErrOffsetOutOfRange, start, v.end))
 	}
+	if err := l.prepareStart(start); err != nil {
+		return err
+	}
 	s := *l.state.Load()
 	s.startEpoch, s.start = l.EpochAt(start-1), start
 	if err := l.writeState(s); err != nil { // the start offset and its epoch must be durable before any segment is deleted
@@ -40,31 +43,61 @@ func (l *Log) raiseStart(start int64) error {
 	}
 	l.markChanged()
 	removed, err := l.dropBelow(start)
-	hasProducers := len(l.producers.byID) > 0
 	l.mu.Unlock()
 	if err != nil {
 		return err
 	}
-	if hasProducers && len(removed) > 0 {
-		err = l.syncFirstSnapshot()
-	}
-	return errors.Join(err, l.discard(removed)) // they have left the view, so nothing else would delete them
+	return l.discard(removed)
 }
 
-// dropBelow removes segments that end at or below start from the view. A log of which nothing is left gets a new, empty
-// segment. The caller holds mu.
-func (l *Log) dropBelow(start int64) (removed []*segment, err error) {
-	v := l.view.Load()
-	if v.end <= start && v.size > 0 {
-		if err := l.roll(v.end); err != nil {
-			return nil, err
-		}
-		v = l.view.Load()
+// prepareStart makes the producer snapshot of the first remaining segment durable. It must precede the durable start offset: from then on
+// recovery too deletes the batches from which the snapshot could be rebuilt. The caller holds maintenanceMu.
+func (l *Log) prepareStart(start int64) error {
+	if err := l.rollIfAllBelow(start); err != nil {
+		return err
 	}
-	n := 0
+	l.mu.Lock()
+	hasProducers := len(l.producers.byID) > 0
+	l.mu.Unlock()
+	v := l.view.Load()
+	n := v.segmentsBelow(start)
+	if n == 0 || !hasProducers {
+		return nil
+	}
+	// The sync of the directory makes the later segments durable. After a power loss, a gap before them would look like damage.
+	for _, s := range v.segs[:n] {
+		if s.end <= l.flushed.Load() {
+			continue
+		}
+		if err := l.syncNamed(s.file); err != nil && !errors.Is(err, fs.ErrNotExist) {
+			return l.dir.handleError(err)
+		}
+	}
+	return l.syncSnapshot(v.segs[n].base)
+}
+
+// rollIfAllBelow gives a log of which nothing will be left a new, empty segment.
+func (l *Log) rollIfAllBelow(start int64) error {
+	l.mu.Lock()
+	defer l.mu.Unlock()
+	if v := l.view.Load(); v.end <= start && v.size > 0 {
+		return l.roll(v.end)
+	}
+	return nil
+}
+
+// segmentsBelow counts the sealed segments that end at or below start.
+func (v *view) segmentsBelow(start int64) (n int) {
 	for n < len(v.segs)-1 && v.segs[n+1].base <= start {
 		n++
 	}
+	return n
+}
+
+// dropBelow removes segments that end at or below start from the view. The caller holds mu.
+func (l *Log) dropBelow(start int64) (removed []*segment, err error) {
+	v := l.view.Load()
+	n := v.segmentsBelow(start)
 	removed = v.segs[:n]
 	l.producers.forgetDeleted(start)
 	l.countProducers()
