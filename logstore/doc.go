@@ -33,7 +33,8 @@
 // # Locks
 //
 // Log.maintenanceMu, then Log.mu, then Dir.mu, then schedule.mu or logSets.mu. Dir.filesMu comes before all of them.
-// Readers take none: they load one immutable view, and retry after a concurrent truncation.
+// Readers take none: they load one immutable view, and retry after a concurrent truncation. endTable.mu is a leaf lock, but is held
+// over the unsynced writes that give a log its slot.
 //
 // # Never
 //

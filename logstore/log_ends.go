@@ -28,8 +28,10 @@ type endTable struct {
 	file  vfs.File
 	slots sync.Map // record.PartitionID to *endSlot
 
-	mu    sync.Mutex // serializes the growth of the file
-	count int64      // slots, with slot 0
+	// mu guards the allocation of slots, so an append takes it only if it is the first of its log. It is held over those writes: slot 0 must
+	// never count a slot that is not written yet, nor go back, or the next start would distrust the directory or overlook an entry.
+	mu    sync.Mutex
+	count int64 // slots, with slot 0
 	free  []int64
 }
 

@@ -133,6 +133,14 @@ func TestLostEndsDistrustDirectoryUntilRegistered(t *testing.T) {
 	}
 }
 
+func TestAppendDoesNotWaitForTheAllocationOfAnotherSlot(t *testing.T) {
+	n := newEndsNode(t)
+	n.dir.ends.mu.Lock() // as during a slow write for another partition
+	defer n.dir.ends.mu.Unlock()
+	appendN(t, n.log, 0, 1)
+	require.EqualValues(t, 8, n.dir.ends.get(testID(0)))
+}
+
 func FuzzDecodeEnds(f *testing.F) {
 	f.Add(append(encodeEnd(nil, record.PartitionID{}, 2), encodeEnd(nil, testID(1), 7)...))
 	f.Fuzz(func(t *testing.T, b []byte) {
