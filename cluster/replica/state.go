@@ -67,6 +67,9 @@ func (p *Partition) State(now time.Time) partition.PartitionState {
 	}
 	s.LastStableOffset = min(p.log.LastStableOffset(), s.HighWatermark)
 	s.Damaged = p.unrepairedDamage()
+	if s.Quarantined == "" && p.ambiguous() { // between two leaders
+		s.Quarantined = "it has records from before the other nodes were rolled back or restored"
+	}
 	if p.failed != nil {
 		s.Failed = p.failed.Error()
 	}

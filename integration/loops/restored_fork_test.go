@@ -79,7 +79,15 @@ func (f *fork) awaitReport() {
 	e2e.AwaitPartitions(f.t, f.Node(1), "orders", time.Minute, "the missing records are reported",
 		func(p client.Partition) bool { return slices.Equal(p.Info.Missing, want) })
 	inISR(f.t, f.Node(1), f.Node(3), "idle")
-	require.Contains(f.t, f.CLI("health", "-o", "json").RequireExit(10).Stdout, "committed-records-missing")
+	// A change of the leader withdraws the report until node 3 has fetched from the new one.
+	e2e.Await(f.t, time.Minute, "health names the records", func() error {
+		health := f.CLI("health", "-o", "json")
+		return e2e.Check(health.Code == 10 && strings.Contains(health.Stdout, "committed-records-missing"), health)
+	})
+	e2e.Await(f.t, time.Minute, "node 3 is no copy of the new records", func() error {
+		safety, err := f.Admin().Safety(f.t.Context(), "orders", 0, nil)
+		return e2e.Check(err == nil && safety[0].Replicas[2].CopyEnd() == 1, safety, err)
+	})
 	require.Equal(f.t, []string{"0:common", "1:new-1", "2:new-2"}, f.CommittedValues("orders"))
 }
 
