@@ -252,7 +252,7 @@ func (b *Broker) join(starting, running context.Context) error {
 	}
 	b.loops.Go(func() {
 		if err := b.session.run(running, b.replicas); err != nil {
-			b.die(err)
+			b.sessionFailed(running, err)
 		}
 	})
 	if err := b.controller.WaitIndex(starting, uint64(epoch)); err != nil {

@@ -1,12 +1,22 @@
 package broker
 
 import (
+	"context"
 	"errors"
 
 	"cordwood/cluster/controller"
 	"cordwood/logstore"
 	"cordwood/logstore/record"
 )
+
+// sessionFailed stops the node. One that was paused may have reached the controller of another history before raft has noticed.
+func (b *Broker) sessionFailed(ctx context.Context, err error) {
+	if b.controller.HistoryLost(ctx) {
+		b.end(controller.ErrRecheck)
+		return
+	}
+	b.die(err)
+}
 
 // renewDirectory makes the data directory that of a new node, after the controller has returned an ErrRejoin.
 func (b *Broker) renewDirectory(cause error) error {

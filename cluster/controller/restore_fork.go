@@ -148,6 +148,17 @@ func (c *Controller) commonImage(f *restoreState) (*metadata.Image, error) {
 	return image, nil
 }
 
+// HistoryLost asks the peers whether this running node has to rejoin them.
+func (c *Controller) HistoryLost(ctx context.Context) bool {
+	servers, _, err := c.node.servers()
+	if err != nil {
+		return false
+	}
+	f := restoreState{Voters: servers}
+	_, f.Forked = c.splitForked(c.probeOwnMark(ctx, servers))
+	return f.historyLost()
+}
+
 // watchFork compares histories while this node has no leader, and once with each leader that it follows.
 func (c *Controller) watchFork() {
 	var comparedTerm uint64
