@@ -26,7 +26,7 @@ type fork struct {
 	copies   []string
 }
 
-// newFork takes the copies, and restarts the cluster before it writes, so that the lost history has raft terms and leader epochs of its own.
+// newFork takes the copies. It restarts the cluster before it writes, so that the lost history has its own raft terms and leader epochs.
 func newFork(t *testing.T, c *e2e.Cluster) *fork {
 	f := &fork{Cluster: c, t: t, restored: c.Nodes[:2]}
 	for _, topic := range []string{"orders", "idle"} {
