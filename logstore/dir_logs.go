@@ -157,18 +157,34 @@ func (d *Dir) Logs() []*Log {
 // Delete removes a log from the directory: it durably renames the log's directory, and a later Tick deletes that after
 // file.delete.delay. The replica must no longer be assigned to this node.
 func (d *Dir) Delete(l *Log) error {
+	if !d.closeLog(l) {
+		return nil
+	}
+	return d.scheduleDelete(l.path, l.tp, l.id, time.Duration(l.config.Load().FileDeleteDelayMS)*time.Millisecond)
+}
+
+// ParkUnassigned is Found.ParkUnassigned for an open log.
+func (d *Dir) ParkUnassigned(l *Log) error {
+	if !d.closeLog(l) {
+		return nil
+	}
+	found := Found{ID: l.id, dir: d, path: l.path, tp: l.tp}
+	return found.ParkUnassigned()
+}
+
+// closeLog closes a log that leaves the directory, and reports whether it was open.
+func (d *Dir) closeLog(l *Log) bool {
 	l.maintenanceMu.Lock()
 	l.mu.Lock()
 	open := !l.closed.Load()
 	l.release()
 	l.mu.Unlock()
 	l.maintenanceMu.Unlock()
-	if !open {
-		return nil
+	if open {
+		d.schedule.cancel(l)
+		d.dropHandles(l)
 	}
-	d.schedule.cancel(l)
-	d.dropHandles(l)
-	return d.scheduleDelete(l.path, l.tp, l.id, time.Duration(l.config.Load().FileDeleteDelayMS)*time.Millisecond)
+	return open
 }
 
 // Delete removes a partition's directory that was found, as Dir.Delete does for an open log.

@@ -8,6 +8,7 @@ import (
 	"path"
 
 	"cordwood/logstore/record"
+	"cordwood/logstore/vfs"
 )
 
 // storedFork is the content of forkFile.
@@ -45,16 +46,32 @@ func (f *Found) MarkForked(fork record.Fork) error {
 		fork.CommonEpoch = min(fork.CommonEpoch, earlier.CommonEpoch)
 		fork.HighWatermark = max(fork.HighWatermark, earlier.HighWatermark)
 	}
+	if err := writeFork(f.dir.fs, f.path, fork); err != nil {
+		return err
+	}
+	f.forked = true
+	return nil
+}
+
+// MarkForked gives the log a Fork. After an error it has that only until it is closed.
+func (l *Log) MarkForked(fork record.Fork) error {
+	l.fork.Store(&fork)
+	return l.dir.handleError(writeFork(l.dir.fs, l.path, fork))
+}
+
+func writeFork(fsys vfs.FS, dir string, fork record.Fork) error {
 	b, err := encodeFork(fork)
 	if err != nil {
 		return err
 	}
 	const durably = true
-	if err := replaceFile(f.dir.fs, path.Join(f.path, forkFile), b, durably); err != nil {
-		return err
-	}
-	f.forked = true
-	return nil
+	return replaceFile(fsys, path.Join(dir, forkFile), b, durably)
+}
+
+// HasFork reports whether the log in a partition's directory has a Fork.
+func HasFork(fsys vfs.FS, dir string) bool {
+	_, err := fsys.Stat(path.Join(dir, forkFile))
+	return err == nil
 }
 
 // readFork returns the log's Fork, or nil. If the file is damaged, no epoch counts as common.
@@ -72,7 +89,8 @@ func (f *Found) readFork() *record.Fork {
 	return &fork
 }
 
-// Fork returns nil unless the log is from a lost history, and has neither matched a leader's nor led since.
+// Fork returns nil unless the log is from a lost history, and has not matched a leader's, led or been emptied since.
+// Retention skips such a log.
 func (l *Log) Fork() *record.Fork { return l.fork.Load() }
 
 // EndFork durably removes the log's Fork, if it has one. The caller must not append meanwhile.

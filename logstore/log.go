@@ -242,8 +242,8 @@ func (l *Log) EpochEnd(requested int32) (epoch int32, end int64) {
 func (l *Log) HighWatermark() int64 { return l.hw.Load() }
 
 // RecalledHighWatermark returns the greater of the current and the previously checkpointed high watermark, capped at the log end.
-// After a lossy restart it can exceed HighWatermark, and those offsets may now hold different records. Use it only to report
-// possible data loss.
+// After a lossy restart it can exceed HighWatermark, and a disk that ignores fsync may have left other records there. Use it only to report
+// possible data loss, and to keep records.
 func (l *Log) RecalledHighWatermark() int64 {
 	return max(l.hw.Load(), min(l.recoveredHW.Load(), l.EndOffset()))
 }

@@ -233,6 +233,9 @@ func (c *LogConfig) retention() retention {
 func (l *Log) applyRetention(now time.Time) error {
 	hw := l.hw.Load() // before the config, so that records committed since the log became tiered are safe
 	cfg := l.config.Load()
+	if l.Fork() != nil {
+		return nil
+	}
 	if cfg.Tiered {
 		return errors.Join(l.rollExpired(now), l.applyLocalRetention(now))
 	}

@@ -114,6 +114,7 @@ type Broker struct {
 	events         *events
 	formerLeaders  formerLeaders
 	recentLog      recentLog
+	noLostHistory  atomic.Bool            // see lostHistory
 	gathering      atomic.Bool            // metrics are being gathered for a debug bundle
 	httpRejections *prometheus.CounterVec // by status
 	httpLogLimit   *loop.LogLimiter       // rate-limits the logging of rejected HTTP requests

@@ -30,3 +30,6 @@ func LastReplicas(dataDir string) (names []string, err error) {
 	}
 	return names, nil
 }
+
+// MayBeQuarantined reports whether the replica in a partition's directory was quarantined, or has yet to be compared after a fork.
+func MayBeQuarantined(partitionDir string) bool { return logstore.HasFork(vfs.OS{}, partitionDir) }

@@ -3,10 +3,13 @@ package broker
 import (
 	"context"
 	"errors"
+	"io/fs"
+	"path/filepath"
 
 	"cordwood/cluster/controller"
 	"cordwood/logstore"
 	"cordwood/logstore/record"
+	"cordwood/logstore/vfs"
 )
 
 // sessionFailed stops the node. One that was paused may have reached the controller of another history before raft has noticed.
@@ -16,6 +19,19 @@ func (b *Broker) sessionFailed(ctx context.Context, err error) {
 		return
 	}
 	b.die(err)
+}
+
+// lostHistory returns the directory of the metadata that this node has given up, or "". Once that is gone, it does no I/O.
+func (b *Broker) lostHistory() string {
+	if b.noLostHistory.Load() {
+		return ""
+	}
+	dir := filepath.Join(b.cfg.Node.DataDir, controller.ForkedDir)
+	if _, err := (vfs.OS{}).Stat(dir); errors.Is(err, fs.ErrNotExist) {
+		b.noLostHistory.Store(true)
+		return ""
+	}
+	return dir
 }
 
 // renewDirectory makes the data directory that of a new node, after the controller has returned an ErrRejoin.

@@ -182,6 +182,7 @@ func (b *Broker) openDir(ctx context.Context) error {
 		return dirError(b.fs, b.cfg.Node.DataDir, err)
 	}
 	b.dir = dir
+	b.lostHistory() // now, so that a disk that hangs later does not block health checks
 	if err := b.inspect(ctx); err != nil {
 		return err
 	}

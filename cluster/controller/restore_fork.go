@@ -19,10 +19,11 @@ import (
 // node whose history has none, while the other has a leader, rejoins as a new node. The metadata that both histories share tells its logs
 // which leader epochs they can still compare with a leader's: see partition.JudgeForked.
 
-const (
-	forkPollInterval = time.Second
-	forkedDir        = "raft.before-fork" // the raft directory of the history that was given up
-)
+const forkPollInterval = time.Second
+
+// ForkedDir is the raft directory of a history that was given up, below the data directory. Until an operator removes it, it shows that
+// the cluster may have lost records.
+const ForkedDir = "raft.before-fork"
 
 var errForked = errors.New("the node has another history of the metadata")
 
@@ -40,7 +41,7 @@ var ErrRecheck = errors.New("the cluster has another history of the metadata: ch
 
 // SetAside is Forget, but keeps the raft state, which may be the only copy of its history.
 func SetAside(dataDir string) error {
-	present, aside := filepath.Join(dataDir, raftDir), filepath.Join(dataDir, forkedDir)
+	present, aside := filepath.Join(dataDir, raftDir), filepath.Join(dataDir, ForkedDir)
 	if err := os.RemoveAll(aside); err != nil {
 		return err
 	}

@@ -70,7 +70,7 @@ func (m *Manager) mayClean(log *logstore.Log) bool {
 	}
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	return p.quarantined == "" || p.leader != nil
+	return p.quarantined == "" && log.Fork() == nil || p.leader != nil
 }
 
 // cleaned reports compaction progress, which other replicas need before they can remove tombstones.

@@ -103,7 +103,7 @@ func (p *Partition) Answer(seq int64, a partition.FollowerResponse, batches []by
 	}()
 
 	if j.Unsafe && j.Action != partition.ActRestart { // a restart may have to wait, and makes its own copy
-		if err := p.keepLostHistory(rec, j.To); err != nil {
+		if err := p.keepLostHistory(rec, j.FirstRemoved(fork)); err != nil {
 			return true, p.logFailed(err)
 		}
 	}
@@ -115,6 +115,7 @@ func (p *Partition) Answer(seq int64, a partition.FollowerResponse, batches []by
 		if j.Lacks {
 			p.node.reportMissing(metadata.Contradiction{Partition: p.id, LeaderEpoch: rec.LeaderEpoch, From: j.To, End: j.Committed})
 		}
+		p.rememberQuarantine()
 		return false, nil
 	case partition.ActTruncate:
 		return true, p.truncate(j, a, func() error { return p.log.Truncate(j.To) })
@@ -203,7 +204,13 @@ func (p *Partition) reset(j partition.Decision, a partition.FollowerResponse) er
 			return fmt.Errorf("%w: partition %s: %w", errPeer, p.id, err)
 		}
 	}
-	if err := p.truncate(j, a, func() error { return p.log.Reset(j.To, j.ToEpoch) }); err != nil || !inherits {
+	empty := func() error {
+		if err := p.log.Reset(j.To, j.ToEpoch); err != nil {
+			return err
+		}
+		return p.log.EndFork() // nothing is left of that history
+	}
+	if err := p.truncate(j, a, empty); err != nil || !inherits {
 		return err
 	}
 	if err := p.log.InheritSequences(sequences); err != nil {

@@ -4,6 +4,7 @@ import (
 	"cordwood/fsm/metadata"
 	"cordwood/fsm/partition"
 	"cordwood/logstore"
+	"cordwood/logstore/record"
 )
 
 // After `cordwood cluster recover` or a fork, a surviving log may hold the only copy of records of which the metadata knows nothing. They
@@ -23,6 +24,18 @@ func (p *Partition) keepLostHistory(rec *metadata.Partition, from int64) error {
 func mayHoldLostRecords(f *logstore.Found, image *metadata.Image) bool {
 	rec := image.Partition(f.ID)
 	return rec != nil && (f.Forked() || rec.LossEpoch > f.AppliedLoss() || image.Safety(rec) == metadata.OfflineUnsafe)
+}
+
+// rememberQuarantine makes sure that no restart, retention or reassignment deletes the records of a quarantined replica. All of its leader
+// epochs count as common, because nothing has shown that the metadata forked. The caller holds writeMu.
+func (p *Partition) rememberQuarantine() {
+	if p.log.Fork() != nil {
+		return
+	}
+	fork := record.Fork{CommonEpoch: p.log.LastEpoch(), HighWatermark: p.log.RecalledHighWatermark(), LossEpoch: p.log.AppliedLoss()}
+	if err := p.log.MarkForked(fork); err != nil {
+		p.logger().Error("cannot store the quarantine: save the replica's records before this node restarts", "err", err)
+	}
 }
 
 // disputed reports whether the log has records in leader epochs that the cluster may have used for other records. The caller holds mu.

@@ -112,6 +112,9 @@ func (p *Partition) restartAt(rec *metadata.Partition, point *restartPoint) erro
 	if err := p.log.Restart(remote.End, remote.EndEpoch, point.snapshot); err != nil {
 		return err
 	}
+	if err := p.log.EndFork(); err != nil {
+		return err
+	}
 	p.mu.Lock()
 	p.restart = nil
 	p.mu.Unlock()

@@ -143,7 +143,7 @@ func decideReset(rec *metadata.Partition, a FollowerResponse, f Facts) Decision 
 }
 
 func decideDivergence(rec *metadata.Partition, a FollowerResponse, f Facts) Decision {
-	start, end, hw := f.StartOffset(), f.EndOffset(), f.HighWatermark()
+	start, end, hw := f.StartOffset(), f.EndOffset(), committedEnd(f)
 	to := sharedEnd(a.At, f)
 	switch {
 	case to < start && hw <= start && inUnsafeRecovery(rec, f):
@@ -156,6 +156,20 @@ func decideDivergence(rec *metadata.Partition, a FollowerResponse, f Facts) Deci
 			"the leader's log diverges from this one at %d, but this one ends at %d", to, end)}
 	}
 	return Decision{Action: ActTruncate, To: to, Unsafe: inUnsafeRecovery(rec, f)}
+}
+
+// recallingFacts are the Facts of a log that remembers its high watermark from before a lossy restart.
+type recallingFacts interface {
+	RecalledHighWatermark() int64
+}
+
+// committedEnd returns the offset below which a follower must not truncate. After a power loss its high watermark covers only synced
+// records, but the others that it still has were committed too: a leader lacks them only after a rollback.
+func committedEnd(f Facts) int64 {
+	if log, ok := f.(recallingFacts); ok {
+		return log.RecalledHighWatermark()
+	}
+	return f.HighWatermark()
 }
 
 // sharedEnd returns the offset up to which the log can match one that has no later epoch than at.Epoch before at.End. It is below the log

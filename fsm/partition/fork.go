@@ -29,6 +29,15 @@ func FetchEpoch(fork *record.Fork, f Facts) int32 {
 	return EpochBefore(f.EndOffset(), f)
 }
 
+// FirstRemoved returns the offset from which d removes records that the leader may lack. A reset skips records that the leader has
+// deleted, but after a fork it may never have had them.
+func (d Decision) FirstRemoved(fork *record.Fork) int64 {
+	if fork != nil && d.Action == ActReset {
+		return 0
+	}
+	return d.To
+}
+
 // JudgeForked is Judge for a log that may have a fork.
 func JudgeForked(fork *record.Fork, rec *metadata.Partition, req FollowerRequest, a FollowerResponse, f Facts) Decision {
 	d := Judge(rec, req, a, f)

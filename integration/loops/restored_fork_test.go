@@ -5,6 +5,7 @@ package loops
 import (
 	"os"
 	"path/filepath"
+	"regexp"
 	"slices"
 	"strings"
 	"testing"
@@ -50,11 +51,17 @@ func newFork(t *testing.T, c *e2e.Cluster) *fork {
 			return e2e.Check(err == nil && info.ModTime().After(created), err)
 		})
 	}
-	e2e.Await(t, time.Minute, "the high watermark is stored", func() error {
-		text, err := os.ReadFile(filepath.Join(c.Node(3).DataDir(), "replication-offset-checkpoint"))
-		return e2e.Check(strings.Contains(string(text), "orders 0 3\n"), string(text), err)
-	})
+	f.awaitCheckpoint("orders")
 	return f
+}
+
+// awaitCheckpoint waits until node 3 has stored that three records of a topic are committed.
+func (f *fork) awaitCheckpoint(topic string) {
+	row := regexp.MustCompile(`(?m)^` + topic + ` 0 \S+ 3 `)
+	e2e.Await(f.t, time.Minute, "the high watermark is stored", func() error {
+		text, err := os.ReadFile(filepath.Join(f.Node(3).DataDir(), "cordwood-checkpoint"))
+		return e2e.Check(row.Match(text), string(text), err)
+	})
 }
 
 // rollBack rolls nodes 1 and 2 back in place, and lets them write other records at the lost offsets. Node 3 must be unreachable.
@@ -132,10 +139,12 @@ func TestRolledBackMajorityReportsWhatAReturningNodeHas(t *testing.T) {
 			f.StartAll(time.Minute)
 			f.awaitReport()
 
+			require.Contains(t, f.CLI("health", "-o", "name").RequireExit(10).Stdout, "history-lost")
 			e2e.StopNodes(t, f.Node(3))
 			f.requireKept("orders-0", "lost-1", "lost-2")
 			f.requireKept("late-0.*-stray", "lost-topic")
-			e2e.At(t).CLI("node", "reset", "--yes", "--data", f.Node(3).DataDir()).RequireExit(0)
+			reset := e2e.At(t).CLI("node", "reset", "--yes", "--data", f.Node(3).DataDir()).RequireExit(0)
+			require.Contains(t, reset.Stderr, "quarantined replicas may have records that no other has: orders-0\n")
 			e2e.StartNode(t, f.Node(3))
 			f.AwaitInSync("orders")
 			f.Send("orders", 0, "new-3")
@@ -169,4 +178,52 @@ func TestRestoredVotersTakeOverANodeWithLaterMetadata(t *testing.T) {
 	f.requireKept("late-0.*-stray", "lost-topic")
 	c.CreateTopic("late", 1)
 	c.AwaitInSync("late")
+
+	c.CLI("health", "--accept-loss", "--exit-when-healthy", "--timeout", "60s").RequireExit(0)
+	require.Contains(t, c.CLI("health", "-o", "name").RequireExit(10).Stdout, "history-lost")
+	require.NoError(t, os.RemoveAll(filepath.Join(c.Node(3).DataDir(), "raft.before-fork")))
+	require.NotContains(t, c.CLI("health", "-o", "name").Stdout, "history-lost")
+}
+
+// Only records are rolled back, and no metadata. Node 3 comes back on another disk, so it trusts none that it had not synced.
+func TestQuarantinedReplicaKeepsItsRecords(t *testing.T) {
+	e2e.Parallel(t)
+	c := e2e.Start(t, 3, harness.Options{})
+	f := &fork{Cluster: c, t: t, restored: c.Nodes[:2]}
+	topics := []string{"orders", "trimmed", "moved"}
+	for _, topic := range topics {
+		c.CreateTopicOn(topic, [][]int32{{1, 2, 3}})
+		c.Send(topic, 0, "common")
+	}
+	c.CreateTopicOn("idle", [][]int32{{1, 2, 3}})
+	c.AwaitMetadata()
+	for _, n := range f.restored {
+		f.copies = append(f.copies, copyConsistent(t, n))
+	}
+	for _, topic := range topics {
+		c.Send(topic, 0, "lost-1", "lost-2")
+	}
+	for _, topic := range topics {
+		f.awaitCheckpoint(topic)
+	}
+	require.NoError(t, c.Kill())
+	restore(t, c.Node(3), copyData(t, c.Node(3)))
+	f.rollBack()
+	c.Send("trimmed", 0, "new-1", "new-2", "new-3")
+	e2e.StartNode(t, c.Node(3))
+	f.awaitReport()
+	for _, topic := range topics {
+		e2e.AwaitPartitions(t, c.Node(1), topic, time.Minute, "a quarantine", func(p client.Partition) bool { return len(p.Info.Missing) > 0 })
+	}
+
+	c.CLI("partition", "move", "moved/0", "--to", "1,2", "--timeout", "60s").RequireExit(0)
+	require.NoError(t, c.Node(3).Kill())
+	e2e.AwaitFenced(t, c.Node(1), c.Node(3), time.Minute)
+	c.DeleteRecords("trimmed", 0, 4)
+	e2e.StartNode(t, c.Node(3))
+	inISR(t, c.Node(1), c.Node(3), "trimmed")
+	f.awaitReport()
+	for _, pattern := range []string{"orders-0", "trimmed-0.*-stray", "moved-0.*-stray"} {
+		f.requireKept(pattern, "lost-1", "lost-2")
+	}
 }

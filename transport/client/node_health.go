@@ -17,10 +17,13 @@ const (
 	ReplicaDamaged     = "replica-damaged"
 	DescriptorsLow     = "descriptors-low"
 	ClocksDiffer       = "clocks-differ"
+	HistoryLost        = "history-lost" // it had later metadata than a majority that was rolled back or restored
 )
 
 // nodeReasons is their order, the worst first.
-var nodeReasons = []string{DiskFull, ReplicaQuarantined, ReplicaDamaged, DiskSlow, DescriptorsLow, CopyPaused, DiskLow, ClocksDiffer}
+var nodeReasons = []string{
+	DiskFull, HistoryLost, ReplicaQuarantined, ReplicaDamaged, DiskSlow, DescriptorsLow, CopyPaused, DiskLow, ClocksDiffer,
+}
 
 const (
 	lowFilesDivisor = 10              // warn with less than 1/10 of the file descriptors left
@@ -68,6 +71,10 @@ func checkNode(f *NodeFacts, all []NodeFacts) (out []finding) {
 	if f.PausedCopies > 0 {
 		found(CopyPaused, "node %d has paused the copy of %d of its new replicas: %s; free disk space, or cancel the reassignments",
 			f.Node, f.PausedCopies, space)
+	}
+	if f.LostHistory != "" {
+		found(HistoryLost, "node %d had later metadata than the others, so any topic may lack records from after their backup; "+
+			"check its -stray directories, then remove %s", f.Node, f.LostHistory)
 	}
 	for _, u := range f.Unsound {
 		name := partitionName(u.Topic, u.Partition)

@@ -104,7 +104,7 @@ var checks = []struct {
 	{"Every partition has a leader", []string{client.Offline, client.TopicsHidden}, false},
 	{"No partition is under-replicated", []string{client.UnderReplicated, client.UnderMinISR, reasonSingleISR, client.TopicsHidden}, false},
 	{"No replica is damaged", []string{
-		client.ReplicaDamaged, client.ReplicaQuarantined, client.RecordsMissing, client.TopicsHidden,
+		client.ReplicaDamaged, client.ReplicaQuarantined, client.RecordsMissing, client.HistoryLost, client.TopicsHidden,
 		client.RecordsDamaged, client.RepairAwaitsUpgrade, client.RaftFilesDamaged, client.ScrubOverdue,
 	}, true},
 	{"Disk space is sufficient", []string{client.DiskFull, client.DiskLow, client.CopyPaused}, true},
@@ -362,7 +362,7 @@ func (p *snapshot) atRisk() string {
 			plural(n.singleISR, "partition"), hasOrHave(n.singleISR))
 	case n.offline > 0:
 		return fmt.Sprintf("The records of %s, if the disks of the nodes that have them are damaged.", plural(n.offline, "partition"))
-	case p.hasReason(client.DataLossPossible):
+	case p.hasReason(client.DataLossPossible), p.hasReason(client.HistoryLost):
 		return "Acknowledged records may already have been lost."
 	case p.hasReason(client.RecordsDamaged), slices.ContainsFunc(p.health.Warnings, awaitsUpgrade):
 		return "The records of the damaged ranges, which may have one intact copy or none."

@@ -15,6 +15,8 @@ type NodeFacts struct {
 
 	Losses []PossibleLoss `json:"losses,omitempty"` // of the last hour: the cluster's, and this process's aborts
 
+	LostHistory string `json:"lostHistory,omitempty"` // the directory with metadata that a rolled-back or restored majority has lost
+
 	Transactions []LongTransaction `json:"transactions,omitempty"` // in partitions that it leads
 	WeakOffsets  []string          `json:"weakOffsets,omitempty"`  // metadata.WeakSettings of __consumer_offsets, if transactions are in use
 

@@ -131,10 +131,12 @@ func clusterHealth(ctx context.Context, a *cli.App, acceptLoss bool) (h *client.
 	if err != nil || !acceptLoss {
 		return h, err
 	}
-	if i := slices.IndexFunc(h.Reasons, func(r client.Reason) bool { return r.Kind == client.DataLossPossible }); i >= 0 {
-		h.Warnings = append(h.Warnings, h.Reasons[i])
-		h.Reasons = slices.Delete(h.Reasons, i, i+1)
-		h.Healthy = len(h.Reasons) == 0
+	for _, kind := range []string{client.DataLossPossible, client.HistoryLost} {
+		if i := slices.IndexFunc(h.Reasons, func(r client.Reason) bool { return r.Kind == kind }); i >= 0 {
+			h.Warnings = append(h.Warnings, h.Reasons[i])
+			h.Reasons = slices.Delete(h.Reasons, i, i+1)
+			h.Healthy = len(h.Reasons) == 0
+		}
 	}
 	return h, nil
 }

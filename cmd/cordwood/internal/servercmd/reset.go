@@ -23,8 +23,8 @@ func NewResetCommand(a *cli.App) *cobra.Command {
 	cmd := &cobra.Command{Use: "reset --data DIR", Short: "Delete the data of a stopped node", Args: cli.Takes(0, 0, "no arguments"),
 		Long: "Delete everything in the data directory of a stopped node. When the node starts again, it joins the cluster as a new\n" +
 			"one and copies its partitions from the other replicas.\n\n" +
-			"It first names partitions without another in-sync replica, stray directories and set-aside segments. It asks no other node,\n" +
-			"so the absence of a warning does not prove another copy: a quarantined replica, for example, may have records of its own.",
+			"It first names partitions without another in-sync replica, quarantined replicas, stray directories and set-aside segments.\n" +
+			"It asks no other node, so the absence of a warning does not prove another copy.",
 		RunE: func(cmd *cobra.Command, _ []string) error {
 			if dir == "" {
 				return cli.Usage("name the directory: --data DIR")

@@ -23,9 +23,12 @@ func warnOfOnlyCopies(a *cli.App, disk vfs.FS, dir string) {
 	if len(partitions) > 0 {
 		warn("by this node's metadata, no other replica is in sync for %s: %s", cli.Count(len(partitions), "partition"), shortList(partitions))
 	}
-	strays, err := strayDirectories(disk, dir)
+	strays, quarantined, err := divergedDirectories(disk, dir)
 	if err != nil {
-		warn("it is unknown whether this node has stray directories: %v", err)
+		warn("it is unknown whether this node has stray directories or quarantined replicas: %v", err)
+	}
+	if len(quarantined) > 0 {
+		warn("quarantined replicas may have records that no other has: %s", shortList(quarantined))
 	}
 	if len(strays) > 0 {
 		warn("stray directories are not replicated: %s", shortList(strays))
@@ -39,14 +42,16 @@ func warnOfOnlyCopies(a *cli.App, disk vfs.FS, dir string) {
 	}
 }
 
-func strayDirectories(disk vfs.FS, dir string) (names []string, err error) {
+func divergedDirectories(disk vfs.FS, dir string) (strays, quarantined []string, err error) {
 	entries, err := disk.ReadDir(dir)
 	for _, e := range entries {
 		if strings.HasSuffix(e.Name(), "-stray") {
-			names = append(names, e.Name())
+			strays = append(strays, e.Name())
+		} else if broker.MayBeQuarantined(filepath.Join(dir, e.Name())) {
+			quarantined = append(quarantined, e.Name())
 		}
 	}
-	return names, err
+	return strays, quarantined, err
 }
 
 // setAsideDirectories returns paths relative to dir. It continues after an unreadable partition, and returns the first error.
