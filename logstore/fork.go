@@ -15,23 +15,24 @@ import (
 type storedFork struct {
 	Version int `json:"version"` // 1
 	record.Fork
+	End int64  `json:"end"` // of the log, which cannot grow while it has a fork
 	Sum string `json:"sum"` // of this file; see SealJSON
 }
 
-func encodeFork(fork record.Fork) ([]byte, error) {
-	b, err := json.Marshal(storedFork{Version: 1, Fork: fork, Sum: NoSum})
+func encodeFork(fork record.Fork, end int64) ([]byte, error) {
+	b, err := json.Marshal(storedFork{Version: 1, Fork: fork, End: end, Sum: NoSum})
 	return SealJSON(append(b, '\n')), err
 }
 
-func decodeFork(b []byte) (record.Fork, error) {
+func decodeFork(b []byte) (storedFork, error) {
 	var stored storedFork
 	if err := UnsealJSON(b, &stored); err != nil {
-		return record.Fork{}, err
+		return storedFork{}, err
 	}
 	if stored.Version != 1 || stored.Sum == "" {
-		return record.Fork{}, fmt.Errorf("version %d with checksum %q", stored.Version, stored.Sum)
+		return storedFork{}, fmt.Errorf("version %d with checksum %q", stored.Version, stored.Sum)
 	}
-	return stored.Fork, nil
+	return stored, nil
 }
 
 // CheckpointedHighWatermark returns the end of the records that are present and were known to be committed.
@@ -45,8 +46,9 @@ func (f *Found) MarkForked(fork record.Fork) error {
 	if earlier := f.readFork(); earlier != nil {
 		fork.CommonEpoch = min(fork.CommonEpoch, earlier.CommonEpoch)
 		fork.HighWatermark = max(fork.HighWatermark, earlier.HighWatermark)
+		fork.Contradicted = earlier.Contradicted
 	}
-	if err := writeFork(f.dir.fs, f.path, fork); err != nil {
+	if err := writeFork(f.dir.fs, f.path, fork, max(f.end, f.state.start)); err != nil {
 		return err
 	}
 	f.forked = true
@@ -56,11 +58,11 @@ func (f *Found) MarkForked(fork record.Fork) error {
 // MarkForked gives the log a Fork. After an error it has that only until it is closed.
 func (l *Log) MarkForked(fork record.Fork) error {
 	l.fork.Store(&fork)
-	return l.dir.handleError(writeFork(l.dir.fs, l.path, fork))
+	return l.dir.handleError(writeFork(l.dir.fs, l.path, fork, l.EndOffset()))
 }
 
-func writeFork(fsys vfs.FS, dir string, fork record.Fork) error {
-	b, err := encodeFork(fork)
+func writeFork(fsys vfs.FS, dir string, fork record.Fork, end int64) error {
+	b, err := encodeFork(fork, end)
 	if err != nil {
 		return err
 	}
@@ -81,12 +83,16 @@ func (f *Found) readFork() *record.Fork {
 	}
 	name := path.Join(f.path, forkFile)
 	b, readErr := readFile(f.dir.fs, name, smallFileMax)
-	fork, decodeErr := decodeFork(b)
+	stored, decodeErr := decodeFork(b)
 	if err := errors.Join(readErr, decodeErr); err != nil {
 		f.dir.logger.Warn("a partition's file is damaged: the whole log is set aside unless it is elected", "file", name, "err", err)
 		return &record.Fork{CommonEpoch: record.NoEpoch}
 	}
-	return &fork
+	if f.end > stored.End { // an earlier release, which ignores the file, has let the replica follow or lead
+		_ = f.dir.fs.Remove(name) // or else the next start tries again
+		return nil
+	}
+	return &stored.Fork
 }
 
 // Fork returns nil unless the log is from a lost history, and has not matched a leader's, led or been emptied since.

@@ -34,20 +34,32 @@ func TestForkSurvivesPowerLossUntilItEnds(t *testing.T) {
 	require.Nil(t, restart().Fork())
 }
 
+func TestForkEndsIfAnEarlierReleaseHasAppended(t *testing.T) {
+	d := newTestDir(t)
+	l := d.create(0, testConfig())
+	require.NoError(t, l.MarkForked(record.Fork{}))
+	batch, h := batchOf(1, 10, 5)
+	_, err := l.Append(batch, &h, 0, false)
+	require.NoError(t, err)
+	require.Nil(t, d.reopen(vfs.CrashKeep, 0, ProcessCrash, testConfig())[0].Fork())
+	require.False(t, HasFork(d.mem, "data/t-0"))
+}
+
 func FuzzFork(f *testing.F) {
-	seed, err := encodeFork(record.Fork{CommonEpoch: 2, HighWatermark: 9})
+	seed, err := encodeFork(record.Fork{CommonEpoch: 2, HighWatermark: 9}, 9)
 	require.NoError(f, err)
 	f.Add(seed)
 	f.Add([]byte(`{"version":1,"commonEpoch":3,"sum":"short"}`))
 	f.Fuzz(func(t *testing.T, b []byte) {
-		fork, err := decodeFork(b)
+		stored, err := decodeFork(b)
 		if err != nil {
 			return
 		}
-		encoded, err := encodeFork(fork)
+		encoded, err := encodeFork(stored.Fork, stored.End)
 		require.NoError(t, err)
 		again, err := decodeFork(encoded)
 		require.NoError(t, err)
-		require.Equal(t, fork, again)
+		again.Sum = stored.Sum
+		require.Equal(t, stored, again)
 	})
 }

@@ -5,6 +5,7 @@ import (
 	"errors"
 	"io/fs"
 	"path/filepath"
+	"slices"
 
 	"cordwood/cluster/controller"
 	"cordwood/logstore"
@@ -37,20 +38,25 @@ func (b *Broker) lostHistory() string {
 // renewDirectory makes the data directory that of a new node, after the controller has returned an ErrRejoin.
 func (b *Broker) renewDirectory(cause error) error {
 	dataDir := b.cfg.Node.DataDir
-	var fork *controller.ForkError
-	if !errors.As(cause, &fork) {
-		return b.dir.Renew(func() error { return controller.Forget(dataDir) })
+	fork, forked := errors.AsType[*controller.ForkError](cause)
+	if forked { // first: the raft state is the evidence with which a start after a crash repeats this
+		if err := b.markForked(fork); err != nil {
+			return err
+		}
 	}
-	// The logs come first: the raft state is the evidence with which a start after a crash repeats this.
+	if forked || slices.ContainsFunc(b.inspection.Logs, (*logstore.Found).Forked) { // a crash may have interrupted the renewal
+		return b.dir.Renew(func() error { return controller.SetAside(dataDir) })
+	}
+	return b.dir.Renew(func() error { return controller.Forget(dataDir) })
+}
+
+func (b *Broker) markForked(fork *controller.ForkError) error {
 	for _, found := range b.inspection.Logs {
 		if err := found.MarkForked(forkOf(found, fork)); err != nil {
 			return err
 		}
 	}
-	if err := b.dir.ForgetMarks(); err != nil {
-		return err
-	}
-	return b.dir.Renew(func() error { return controller.SetAside(dataDir) })
+	return b.dir.ForgetMarks()
 }
 
 // forkOf returns where a log's history left the cluster's. If that is unknown, it claims no record as committed: the cluster may have all.

@@ -163,10 +163,14 @@ func (c *Controller) HistoryLost(ctx context.Context) bool {
 // watchFork compares histories while this node has no leader, and once with each leader that it follows.
 func (c *Controller) watchFork() {
 	var comparedTerm uint64
+	var comparedLeader raft.ServerID // a fork can use one term for another leader
 	for loop.Sleep(c.ctx, forkPollInterval) {
 		term := c.node.raft.CurrentTerm()
 		_, leader := c.node.raft.LeaderWithID()
-		compared := leader == c.node.id || leader != "" && term == comparedTerm
+		if leader == "" {
+			comparedTerm = 0
+		}
+		compared := leader == c.node.id || leader != "" && leader == comparedLeader && term == comparedTerm
 		servers, _, err := c.node.servers()
 		if compared || err != nil || len(servers) == 0 {
 			continue
@@ -182,7 +186,7 @@ func (c *Controller) watchFork() {
 			c.node.stream.dropInbound()
 		}
 		if i := slices.IndexFunc(same, isLeader); i >= 0 && same[i].History.reaches(term) {
-			comparedTerm = term
+			comparedTerm, comparedLeader = term, leader
 		}
 	}
 }

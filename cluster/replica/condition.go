@@ -48,7 +48,7 @@ func (p *Partition) may(t task) bool {
 	case toFetch: // the leader would count a damaged log's fetch offset towards commits
 		return p.role == partition.RoleFollow && c < damaged
 	case toReport: // only in a leaderless epoch
-		return p.rec != nil && p.role == partition.RoleIdle && p.rec.Leader == metadata.NoNode && c == healthy && !p.ambiguous()
+		return p.rec != nil && p.role == partition.RoleIdle && p.rec.Leader == metadata.NoNode && c == healthy
 	case toLead: // an operator may elect a quarantined replica, and a damaged log still serves its valid batches
 		return c < failed
 	}

@@ -124,8 +124,10 @@ func (p *Partition) Answer(seq int64, a partition.FollowerResponse, batches []by
 	case partition.ActRestart:
 		return true, p.restartFollower(rec, point)
 	}
-	if err := p.log.EndFork(); err != nil { // the whole log matches the leader's
-		return true, p.logFailed(err)
+	if a.Compared() { // and the whole log matches the leader's
+		if err := p.log.EndFork(); err != nil {
+			return true, p.logFailed(err)
+		}
 	}
 	p.log.SetSafePoint(a.Safe)
 	if len(batches) > 0 {
@@ -247,7 +249,6 @@ func (p *Partition) truncate(j partition.Decision, a partition.FollowerResponse,
 func (p *Partition) quarantine(reason string, untilNextLeader bool) {
 	p.mu.Lock()
 	p.quarantined, p.leaderLacksRecords = reason, untilNextLeader
-	p.contradicted = p.disputed()
 	p.fetch.valid = false
 	p.mu.Unlock()
 	p.logger().Error("replica quarantined: data kept, fetching stopped until an operator intervenes", "reason", reason)

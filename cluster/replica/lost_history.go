@@ -26,21 +26,71 @@ func mayHoldLostRecords(f *logstore.Found, image *metadata.Image) bool {
 	return rec != nil && (f.Forked() || rec.LossEpoch > f.AppliedLoss() || image.Safety(rec) == metadata.OfflineUnsafe)
 }
 
-// rememberQuarantine makes sure that no restart, retention or reassignment deletes the records of a quarantined replica. All of its leader
-// epochs count as common, because nothing has shown that the metadata forked. The caller holds writeMu.
+// rememberQuarantine makes sure that no restart, retention or reassignment deletes the records of a quarantined replica. If nothing has
+// shown that the metadata forked, all of its leader epochs count as common. The caller holds writeMu.
 func (p *Partition) rememberQuarantine() {
-	if p.log.Fork() != nil {
+	fork := record.Fork{CommonEpoch: p.log.LastEpoch(), HighWatermark: p.log.RecalledHighWatermark(), LossEpoch: p.log.AppliedLoss()}
+	if known := p.log.Fork(); known != nil {
+		fork = *known
+	}
+	if fork.Contradicted {
 		return
 	}
-	fork := record.Fork{CommonEpoch: p.log.LastEpoch(), HighWatermark: p.log.RecalledHighWatermark(), LossEpoch: p.log.AppliedLoss()}
+	fork.Contradicted = true
 	if err := p.log.MarkForked(fork); err != nil {
 		p.logger().Error("cannot store the quarantine: save the replica's records before this node restarts", "err", err)
 	}
 }
 
-// disputed reports whether the log has records in leader epochs that the cluster may have used for other records. The caller holds mu.
+// disputed reports whether the log has records in leader epochs that the cluster may have used for other records.
 func (p *Partition) disputed() bool { return partition.Disputed(p.log.Fork(), p.log) }
 
-// ambiguous reports whether another replica has led beside this log's disputed epochs. This one must then not lead, because followers
-// would take their own records of those epochs for its. The caller holds mu.
-func (p *Partition) ambiguous() bool { return p.contradicted && p.disputed() }
+// disputes reports whether this log and the cluster may have used a leader epoch for different records.
+func (p *Partition) disputes(epoch int32) bool {
+	fork := p.log.Fork()
+	return fork != nil && epoch > fork.CommonEpoch
+}
+
+// contradictedFrom returns where the disputed records begin, if another replica has led beside them. The offset is below the log start if
+// all records are disputed.
+func (p *Partition) contradictedFrom() (offset int64, ok bool) {
+	fork := p.log.Fork()
+	if !partition.Disputed(fork, p.log) || !fork.Contradicted {
+		return 0, false
+	}
+	return partition.CommonEnd(fork, p.log), true
+}
+
+// withoutContradicted lowers a report to the records with which the replica would lead.
+func (p *Partition) withoutContradicted(r metadata.ReplicaReportItem) metadata.ReplicaReportItem {
+	from, ok := p.contradictedFrom()
+	if !ok {
+		return r
+	}
+	r.End, r.LastEpoch, r.RecordEpoch = 0, record.NoEpoch, nil
+	if from >= p.log.StartOffset() {
+		r.End, r.LastEpoch = from, partition.EpochBefore(from, p.log)
+	}
+	return r
+}
+
+// endForkToLead makes this log the partition's history, without its contradicted records. The caller holds writeMu.
+func (p *Partition) endForkToLead() error {
+	from, ok := p.contradictedFrom()
+	if !ok {
+		return p.log.EndFork()
+	}
+	if err := p.log.CopyToStray(from); err != nil {
+		return err
+	}
+	var err error
+	if from < p.log.StartOffset() {
+		err = p.log.Reset(0, record.NoEpoch)
+	} else {
+		err = p.log.Truncate(from)
+	}
+	if err != nil {
+		return err
+	}
+	return p.log.EndFork()
+}

@@ -122,7 +122,6 @@ type Partition struct {
 	followers          []*sessionPartition // one per follower fetch session
 	quarantined        string              // the reason; empty if it is not
 	leaderLacksRecords bool                // the quarantine ends with this leader epoch: the next leader may have them
-	contradicted       bool                // it was quarantined with disputed epochs; see ambiguous
 	repairing          string              // the damage for which the replica awaits certification; empty if none
 	failed             error               // disk error or corruption that took the log offline
 	watched            bool                // the node calls Tick

@@ -89,6 +89,9 @@ func (a *repairAttempt) repairFront(ctx context.Context, d logstore.DamagedRange
 	if _, epochEnd := log.EpochEnd(q.Epoch); epochEnd > from {
 		q.End = min(q.End, epochEnd)
 	}
+	if a.p.disputes(q.Epoch) { // the donors may have other records there
+		return "", 0, false
+	}
 	lostEnd, lost := partition.GivenUpUntil(a.rec, q)
 	if lost || len(a.previous.loss.Ranges) > 0 { // a donor may have the empty batch already
 		a.p.failUncommittedAcks(d)

@@ -11,7 +11,7 @@ import (
 // SupplyBatches serves the repair of a damaged range, in any role and condition of this replica.
 func (m *Manager) SupplyBatches(q partition.RepairRequest) partition.RepairResponse {
 	p := m.find(q.ID)
-	if p == nil {
+	if p == nil || p.disputes(q.Epoch) {
 		return partition.RepairResponse{Status: partition.CopyUnknown}
 	}
 	before := p.log.Compacted()

@@ -59,5 +59,5 @@ func (p *Partition) reportNow() (r metadata.ReplicaReportItem, ok bool) {
 	if recordEpoch := partition.EpochBefore(r.End, p.log); recordEpoch < r.LastEpoch {
 		r.RecordEpoch = &recordEpoch
 	}
-	return r, true
+	return p.withoutContradicted(r), true
 }

@@ -25,9 +25,6 @@ func (p *Partition) View(rec *metadata.Partition) (removed bool, err error) {
 		old = nil
 	}
 	t := partition.Decide(old, rec, p.me, p.be, p.log)
-	if t.Role == partition.RoleLead && p.ambiguous() {
-		t.Role, t.StartLeading = partition.RoleIdle, false
-	}
 	if t.NewEpoch {
 		if p.leaderLacksRecords {
 			p.quarantined, p.leaderLacksRecords = "", false
@@ -59,6 +56,9 @@ func (p *Partition) View(rec *metadata.Partition) (removed bool, err error) {
 			p.logger().Warn("unsafe election: committed records may be lost; high watermark reset", "lossEpoch", t.LossEpoch,
 				"highWatermark", t.LossHW)
 		}
+	}
+	if err == nil && t.StartLeading {
+		err = p.endForkToLead()
 	}
 	if err == nil && t.StartLeading {
 		err = p.continueRemoteLog(rec)
@@ -138,9 +138,6 @@ func (p *Partition) updateInEpoch(old, rec *metadata.Partition, role partition.R
 
 // beginEpoch begins rec's epoch in the log, with the markers that it needs. The caller holds writeMu.
 func (p *Partition) beginEpoch(rec *metadata.Partition) error {
-	if err := p.log.EndFork(); err != nil { // this log is the history now
-		return err
-	}
 	if err := p.log.BecomeLeader(rec.LeaderEpoch); err != nil {
 		return err
 	}

@@ -193,7 +193,7 @@ func (p *Partition) followRemoteLog() error {
 
 // raiseLocalStart deletes the local records below the log start offset.
 func (p *Partition) raiseLocalStart(remote *metadata.RemoteLog) error {
-	if remote.Start <= p.log.StartOffset() {
+	if remote.Start <= p.log.StartOffset() || p.log.Fork() != nil { // the remote log may have had other records there
 		return nil
 	}
 	p.writeMu.Lock()

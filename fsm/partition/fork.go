@@ -15,11 +15,22 @@ import (
 //
 // The node has rejoined as a new one, so its high watermark covers only synced records. The fork's takes its place. Missing records below
 // it quarantine the replica, unless an unsafe election has reported a loss since. Whatever is truncated is set aside first.
+//
+// Once another replica has led, the disputed epochs must not reach followers either: they would take their own records of those epochs
+// for the same. Such a contradicted log stands for election with its common records only, and sets the rest aside if it wins.
 
 // Disputed reports whether a log has records from after its fork, which may be nil.
 func Disputed(fork *record.Fork, f Facts) bool {
 	return fork != nil && EpochBefore(f.EndOffset(), f) > fork.CommonEpoch
 }
+
+// CommonEnd returns where the records from before a fork end. It is below the log start if the log has none of them left.
+func CommonEnd(fork *record.Fork, f Facts) int64 {
+	return sharedEnd(EpochEnd{Epoch: fork.CommonEpoch, End: math.MaxInt64}, f)
+}
+
+// Compared reports whether the leader has looked at the follower's position. A response that is full has only a placeholder for it.
+func (a FollowerResponse) Compared() bool { return a.Reset || a.Diverging || a.HighWatermark >= 0 }
 
 // FetchEpoch returns the last fetched epoch of a follower's request.
 func FetchEpoch(fork *record.Fork, f Facts) int32 {
@@ -41,13 +52,13 @@ func (d Decision) FirstRemoved(fork *record.Fork) int64 {
 // JudgeForked is Judge for a log that may have a fork.
 func JudgeForked(fork *record.Fork, rec *metadata.Partition, req FollowerRequest, a FollowerResponse, f Facts) Decision {
 	d := Judge(rec, req, a, f)
-	if fork == nil || d.Action == ActDrop {
+	if fork == nil || d.Action == ActDrop || !a.Compared() {
 		return d
 	}
 	start, end := f.StartOffset(), f.EndOffset()
 	to := end
 	if Disputed(fork, f) {
-		to = sharedEnd(EpochEnd{Epoch: fork.CommonEpoch, End: math.MaxInt64}, f)
+		to = CommonEnd(fork, f)
 	}
 	if a.Diverging {
 		to = min(to, sharedEnd(a.At, f))

@@ -40,3 +40,11 @@ func TestFollowerTrustsNoEpochFromAfterAFork(t *testing.T) {
 		require.Equal(t, tc.want, got, name)
 	}
 }
+
+func TestPlaceholderDecidesNothingAboutAFork(t *testing.T) {
+	follower, rec := newMemLog(1, 2, 3), record3(1)
+	placeholder := FollowerResponse{LeaderEpoch: rec.LeaderEpoch, HighWatermark: -1}
+	require.False(t, placeholder.Compared())
+	got := JudgeForked(&record.Fork{CommonEpoch: 2}, rec, FollowerRequest{LeaderEpoch: rec.LeaderEpoch, Base: 3}, placeholder, follower)
+	require.Equal(t, Decision{Action: ActAppend}, got)
+}

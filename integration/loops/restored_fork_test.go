@@ -77,6 +77,8 @@ func (f *fork) rollBack() {
 	for _, n := range f.restored {
 		e2e.AwaitFenced(f.t, n, f.Node(3), time.Minute) // or the client would wait for it
 	}
+	inISR(f.t, f.Node(1), f.Node(1), "orders")
+	inISR(f.t, f.Node(1), f.Node(2), "orders")
 	e2e.At(f.t, f.restored[0].External, f.restored[1].External).Send("orders", 0, "new-1", "new-2")
 }
 
@@ -93,7 +95,8 @@ func (f *fork) awaitReport() {
 	})
 	e2e.Await(f.t, time.Minute, "node 3 is no copy of the new records", func() error {
 		safety, err := f.Admin().Safety(f.t.Context(), "orders", 0, nil)
-		return e2e.Check(err == nil && safety[0].Replicas[2].CopyEnd() == 1, safety, err)
+		isCopyOfOne := func(r client.ReplicaSafety) bool { return r.ID == 3 && r.CopyEnd() == 1 }
+		return e2e.Check(err == nil && slices.ContainsFunc(safety[0].Replicas, isCopyOfOne), safety, err)
 	})
 	require.Equal(f.t, []string{"0:common", "1:new-1", "2:new-2"}, f.CommittedValues("orders"))
 }
@@ -150,6 +153,41 @@ func TestRolledBackMajorityReportsWhatAReturningNodeHas(t *testing.T) {
 			f.Send("orders", 0, "new-3")
 		})
 	}
+}
+
+// Node 1 has other records than node 3 at the same offsets, perhaps in the same leader epoch, and would keep them as its follower.
+func TestQuarantinedReplicaLeadsOnlyWithTheCommonRecords(t *testing.T) {
+	e2e.Parallel(t)
+	c := e2e.Start(t, 3, harness.Options{})
+	c.CreateTopicOn("pair", [][]int32{{1, 3}}, "min.insync.replicas=2") // so that node 1 stays eligible when it restarts
+	c.Send("pair", 0, "common")
+	f := newFork(t, c)
+	c.AwaitInSync("pair")
+	c.Send("pair", 0, "lost-1", "lost-2")
+	f.awaitCheckpoint("pair")
+	require.NoError(t, c.Kill())
+	f.rollBack()
+	c.AlterConfig("pair", "min.insync.replicas", "1")
+	c.Send("pair", 0, "new-1")
+	mark := c.MarkLogs()
+	e2e.StartNode(t, c.Node(3))
+	e2e.AwaitPartitions(t, c.Node(2), "pair", time.Minute, "a quarantine", func(p client.Partition) bool { return len(p.Info.Missing) > 0 })
+	c.AwaitLog(mark, time.Minute, "the old vote of node 3 is removed", func(l e2e.LogLine) bool {
+		return l.Reason == "the node votes from another directory now"
+	})
+
+	require.NoError(t, c.Kill())
+	require.NoError(t, c.Node(2).Start())
+	e2e.StartNode(t, c.Node(3))
+	c.AlterConfig("pair", "unclean.leader.election.enable", "true")
+	e2e.AwaitPartitions(t, c.Node(2), "pair", time.Minute, "node 3 leads", func(p client.Partition) bool { return p.Leader == 3 })
+	e2e.StartNode(t, c.Node(1))
+	c.AwaitInSync("pair")
+	f.requireKept("pair-0.*-stray", "lost-1", "lost-2")
+	c.Send("pair", 0, "after")
+	require.NoError(t, c.Node(3).Kill())
+	e2e.AwaitPartitions(t, c.Node(2), "pair", time.Minute, "node 1 leads", func(p client.Partition) bool { return p.Leader == 1 })
+	require.Equal(t, []string{"0:common", "1:after"}, c.CommittedValues("pair"))
 }
 
 // The runbook for a restored majority, where a node that does not vote has kept running with the later metadata.

@@ -7,4 +7,6 @@ type Fork struct {
 	// HighWatermark and LossEpoch are those of the log in the lost history.
 	HighWatermark int64 `json:"highWatermark"`
 	LossEpoch     int32 `json:"lossEpoch"`
+	// Contradicted means that another replica has led since the fork, and lacked records of this log.
+	Contradicted bool `json:"contradicted,omitempty"`
 }
