@@ -39,7 +39,7 @@ func (w *wire) dial(from int32) func(context.Context, string, string) (net.Conn,
 		w.mu.Lock()
 		defer w.mu.Unlock()
 		if from != to && (from == w.cut || to == w.cut) { // cutOff ran during the dial, and could not close this connection
-			c.Close()
+			_ = c.Close()
 			return nil, os.ErrDeadlineExceeded
 		}
 		w.conns[c] = [2]int32{from, to}
