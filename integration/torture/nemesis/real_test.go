@@ -212,7 +212,14 @@ func TestNetworkFaultsOnRealNodes(t *testing.T) {
 	e2e.Parallel(t)
 	r := newReal(t, 5)
 	r.done(t, "isolate", fenced)
-	r.done(t, "halves", fenced)
+	r.done(t, "halves", func(cut []int, v View) error {
+		if fenced(cut, v) == nil {
+			return nil
+		}
+		// Two of five nodes can be two of three voters. Their controller then fences the others.
+		rest := slices.DeleteFunc([]int{1, 2, 3, 4, 5}, func(id int) bool { return slices.Contains(cut, id) })
+		return fenced(rest, r.view(t.Context(), rest))
+	})
 	r.done(t, "ring", r.heldBack)
 	r.done(t, "bridge", r.heldBack)
 	r.done(t, "oneway", r.heldBack)
