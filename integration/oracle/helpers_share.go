@@ -195,7 +195,7 @@ func groupChanges(group string, edits ...change) *kmsg.IncrementalAlterConfigsRe
 // for every partition.
 func (r *run) shareReady(group, member string, t topicRef, partitions int32, configs ...config) {
 	r.setGroup(group, append([]config{{"share.auto.offset.reset", "earliest"}}, configs...)...)
-	r.groupReady(group)
+	r.awaitGroupCoordinator()
 	r.shareJoined(group, member, t)
 	for p := range partitions {
 		side := r.secondConn()

@@ -202,8 +202,8 @@ func (r *run) request(step string, v int16, req kmsg.Request) (resp kmsg.Respons
 	return resp
 }
 
-// listAwaitsLoad reports whether a list has failed because some partition of its coordinator is loading. groupReady and txnReady cannot
-// prevent that: they wait for the partitions of their keys, and any other may begin to load later.
+// listAwaitsLoad reports whether a list has failed because some partition of its coordinator is loading. That can happen to a scenario
+// that needs no coordinator itself, when another scenario on the same broker causes the coordinator's topic to be created.
 func listAwaitsLoad(resp kmsg.Response) bool {
 	switch list := resp.(type) {
 	case *kmsg.ListGroupsResponse:

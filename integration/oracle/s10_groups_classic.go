@@ -23,8 +23,8 @@ func init() {
 func findCoordinator(r *run) {
 	r.node()
 	group, txn := r.topic("g"), r.topic("t")
-	r.groupReady(group, r.topic("g2"))
-	r.txnReady(txn)
+	r.awaitGroupCoordinator()
+	r.awaitTxnCoordinator()
 	find := func(step string, v int16, kind int8, keys ...string) {
 		req := kmsg.NewPtrFindCoordinatorRequest()
 		req.CoordinatorType, req.CoordinatorKeys = kind, keys
@@ -62,23 +62,21 @@ func findCoordinator(r *run) {
 const steady = 30000 // a session timeout longer than any scenario
 
 func firstJoin(r *run) {
+	r.awaitGroupCoordinator()
 	var a kmsg.JoinGroupResponse
 	for _, v := range []int16{0, 1, 2, 3} {
 		g := r.topic(fmt.Sprintf("v%d", v))
-		r.groupReady(g)
 		r.query(fmt.Sprintf("the first join, v%d", v), v, joining(g, "", "range"), r.learnJoined(fmt.Sprintf("member of v%d", v), &a))
 		r.requestUnrecorded(2, leaving(g, a.MemberID))
 	}
 	for _, v := range []int16{4, 5, 9} {
 		g := r.topic(fmt.Sprintf("v%d", v))
-		r.groupReady(g)
 		r.query(fmt.Sprintf("the first join, v%d", v), v, joining(g, "", "range"), r.learnJoined(fmt.Sprintf("member of v%d", v), &a))
 		r.query(fmt.Sprintf("the join with the given id, v%d", v), v, joining(g, a.MemberID, "range", "roundrobin"),
 			r.learnJoined(fmt.Sprintf("member of v%d", v), &a))
 		r.requestUnrecorded(2, leaving(g, a.MemberID))
 	}
 	g := r.topic("bad")
-	r.groupReady(g)
 	odd := func(step string, v int16, change func(req *kmsg.JoinGroupRequest)) {
 		req := joining(g, "", "range")
 		change(req)
@@ -103,7 +101,6 @@ func firstJoin(r *run) {
 		{"an unknown member id", "i", "nobody"},
 	} {
 		h := r.topic(fmt.Sprintf("static-%d", i))
-		r.groupReady(h)
 		req := joining(h, c.member, "range")
 		req.InstanceID = kmsg.StringPtr(c.instance)
 		token := fmt.Sprintf("static member %d", i)
@@ -116,7 +113,6 @@ func firstJoin(r *run) {
 	}
 
 	g = r.topic("mixed")
-	r.groupReady(g)
 	r.query("a member of a mixed group asks for an id", 9, joining(g, "", "range"), r.learnJoined("first", &a))
 	first := a.MemberID
 	r.query("the member of a mixed group joins", 9, joining(g, first, "range"), r.learnJoined("first", &a))
@@ -134,7 +130,7 @@ func firstJoin(r *run) {
 func oneMember(r *run) {
 	topic, id := r.newTopic("t", 2)
 	g := r.topic("g")
-	r.groupReady(g)
+	r.awaitGroupCoordinator()
 	var a kmsg.JoinGroupResponse
 	r.query("a sync before there is a group", 5, syncing(g, "nobody", 1))
 	r.query("a heartbeat before there is a group", 4, beating(g, "nobody", 1))
@@ -287,7 +283,6 @@ func oneMember(r *run) {
 	r.query("deletes the group again", 2, deleting(g))
 	for v := int16(0); v <= 5; v++ {
 		h := r.topic(fmt.Sprintf("leave-v%d", v))
-		r.groupReady(h)
 		memberID := "nobody"
 		if j, ok := r.requestUnrecorded(2, joining(h, "", "range")).(*kmsg.JoinGroupResponse); ok && j.MemberID != "" {
 			memberID = j.MemberID
@@ -301,7 +296,7 @@ func oneMember(r *run) {
 func plainCommits(r *run) {
 	topic, id := r.newTopic("t", 2)
 	g := r.topic("g")
-	r.groupReady(g, "")
+	r.awaitGroupCoordinator()
 	r.query("deletes the unnamed group before a commit made it", 2, deleting(""))
 	for v := int16(2); v <= 10; v++ {
 		r.query(fmt.Sprintf("a commit without a member, v%d", v), v, committing(g, "", -1, committedOffset{topic, id, 0, int64(v), "plain"}))
@@ -363,7 +358,7 @@ func plainCommits(r *run) {
 func staticMember(r *run) {
 	topic, id := r.newTopic("t", 2)
 	g := r.topic("g")
-	r.groupReady(g)
+	r.awaitGroupCoordinator()
 	static := func(instance, member string) *kmsg.JoinGroupRequest {
 		req := joining(g, member, "range")
 		req.InstanceID = kmsg.StringPtr(instance)

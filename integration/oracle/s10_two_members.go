@@ -10,7 +10,7 @@ import (
 func twoMembers(r *run) {
 	topic, id := r.newTopic("t", 2)
 	g := r.topic("g")
-	r.groupReady(g)
+	r.awaitGroupCoordinator()
 	side := r.secondConn()
 	defer side.close()
 	var a, b kmsg.JoinGroupResponse
@@ -81,7 +81,7 @@ func twoMembers(r *run) {
 func emptyAndGone(r *run) {
 	topic, id := r.newTopic("t", 1)
 	g := r.topic("missing")
-	r.groupReady(g)
+	r.awaitGroupCoordinator()
 	for v := int16(0); v <= 6; v++ {
 		r.query(fmt.Sprintf("an unknown group is described, v%d", v), v, describing(g))
 	}

@@ -47,8 +47,8 @@ func commitEpochs(r *run) {
 	topic, id := r.newTopic("t", 2)
 	other, otherID := r.newTopic("u", 1)
 	g, txn := r.topic("g"), r.topic("txn")
-	r.groupReady(g)
-	r.txnReady(txn)
+	r.awaitGroupCoordinator()
+	r.awaitTxnCoordinator()
 	p := r.start("a producer for pledges", 4, starting(txn, 600000))
 	r.enlist("it adds the group", p, g)
 	r.learn("", memberB, "B")
@@ -161,8 +161,8 @@ func commitEpochsClassic(r *run) {
 	topic, id := r.newTopic("t", 2)
 	other, _ := r.newTopic("u", 1)
 	g, txn := r.topic("g"), r.topic("txn")
-	r.groupReady(g)
-	r.txnReady(txn)
+	r.awaitGroupCoordinator()
+	r.awaitTxnCoordinator()
 	var p producer
 	var a kmsg.ConsumerGroupHeartbeatResponse
 	var j kmsg.JoinGroupResponse

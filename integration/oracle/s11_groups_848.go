@@ -16,13 +16,13 @@ func init() {
 }
 
 func consumerProtocol(r *run) {
+	r.awaitGroupCoordinator()
 	r.hideEpochs()
 	r.unordered("Partitions", "TopicPartitions", "SubscribedTopics")
 	topic, id := r.newTopic("t", 2)
 	other, _ := r.newTopic("u", 1)
 	for v := int16(0); v <= 1; v++ {
 		g := r.topic(fmt.Sprintf("v%d", v))
-		r.groupReady(g)
 		in := func(step string) string { return fmt.Sprintf("%s, v%d", step, v) }
 		member := ""
 		if v == 1 {
@@ -138,7 +138,7 @@ func consumerProtocol(r *run) {
 func consumerRefusals(r *run) {
 	topic, id := r.newTopic("t", 2)
 	g := r.topic("g")
-	r.groupReady(g, r.topic("never"))
+	r.awaitGroupCoordinator()
 	odd := func(step string, v int16, change func(req *kmsg.ConsumerGroupHeartbeatRequest)) (a kmsg.ConsumerGroupHeartbeatResponse) {
 		req := firstHeartbeat(g, memberA, topic)
 		change(req)
@@ -213,7 +213,7 @@ func consumerStatic(r *run) {
 	r.hideEpochs()
 	topic, id := r.newTopic("t", 2)
 	g := r.topic("g")
-	r.groupReady(g)
+	r.awaitGroupCoordinator()
 	static := func(req *kmsg.ConsumerGroupHeartbeatRequest) *kmsg.ConsumerGroupHeartbeatRequest {
 		req.InstanceID = kmsg.StringPtr("i1")
 		return req
@@ -256,7 +256,7 @@ func consumerRegex(r *run) {
 	topic, _ := r.newTopic("orders", 1)
 	r.newTopic("other", 1)
 	g := r.topic("g")
-	r.groupReady(g)
+	r.awaitGroupCoordinator()
 	pattern := func(member, regex string) *kmsg.ConsumerGroupHeartbeatRequest {
 		req := firstHeartbeat(g, member)
 		req.SubscribedTopicRegex = kmsg.StringPtr(regex)
@@ -297,7 +297,7 @@ func consumerRegex(r *run) {
 func consumerAndClassic(r *run) {
 	topic, id := r.newTopic("t", 2)
 	g := r.topic("g")
-	r.groupReady(g)
+	r.awaitGroupCoordinator()
 	r.hideEpochs()
 	r.unordered("Partitions")
 	var a kmsg.ConsumerGroupHeartbeatResponse
@@ -362,7 +362,6 @@ func consumerAndClassic(r *run) {
 	r.unlearn("Partitions")
 	r.unlearn("MemberAssignment")
 	h := r.topic("h")
-	r.groupReady(h)
 	r.query("a classic member asks for an id", 9, joining(h, "", "range"), r.learnJoined("K", &j))
 	k := j.MemberID
 	first := joining(h, k, "range")
@@ -397,7 +396,6 @@ func consumerAndClassic(r *run) {
 	r.requestUnrecorded(5, leaving(h, k))
 
 	e := r.topic("e")
-	r.groupReady(e)
 	r.query("a plain commit makes a group", 8, committing(e, "", -1, committedOffset{topic, id, 0, 1, ""}))
 	a = kmsg.ConsumerGroupHeartbeatResponse{}
 	r.joinGroup("a consumer joins the group a plain commit made", 1, firstHeartbeat(e, memberA, topic), "A", &a)
@@ -409,7 +407,6 @@ func consumerAndClassic(r *run) {
 	other.Groups = []string{e, e}
 	r.query("the same group described twice", 1, other, level)
 	f := r.topic("f")
-	r.groupReady(f)
 	r.requestUnrecorded(8, committing(f, "", -1, committedOffset{topic, id, 0, 1, ""}))
 	r.query("a classic group described as a consumer group", 1, describeConsumerGroups(f))
 }
@@ -418,7 +415,7 @@ func consumerAndClassic(r *run) {
 func consumerOdd(r *run) {
 	topic, _ := r.newTopic("t", 1)
 	g, requested, w := r.topic("pattern"), r.topic("asked"), r.topic("workers")
-	r.groupReady(g, requested, w)
+	r.awaitGroupCoordinator()
 	r.served("__consumer_offsets", 50)
 	var a kmsg.ConsumerGroupHeartbeatResponse
 	join := firstHeartbeat(g, memberA)

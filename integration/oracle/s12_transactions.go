@@ -29,7 +29,7 @@ type producer struct {
 func initProducerID(r *run) {
 	for v := int16(0); v <= 5; v++ {
 		txn := r.topic(fmt.Sprintf("v%d", v))
-		r.txnReady(txn)
+		r.awaitTxnCoordinator()
 		p := r.start(fmt.Sprintf("the first time, v%d", v), v, starting(txn, 60000))
 		r.start(fmt.Sprintf("the second time, v%d", v), v, starting(txn, 60000))
 		if v >= 3 { // older versions lack the field
@@ -39,7 +39,7 @@ func initProducerID(r *run) {
 		}
 	}
 	txn := r.topic("a")
-	r.txnReady(txn)
+	r.awaitTxnCoordinator()
 	for _, v := range []int16{0, 4, 5} {
 		in := func(step string) string { return fmt.Sprintf("%s, v%d", step, v) }
 		r.start(in("a timeout of 0"), v, starting(txn, 0))
@@ -71,7 +71,7 @@ func initProducerID(r *run) {
 func commitAndAbort(r *run) {
 	topic, _ := r.newTopic("t", 1, infiniteRetention)
 	txn := r.topic("a")
-	r.txnReady(txn)
+	r.awaitTxnCoordinator()
 	r.query("an unknown transactional id is described", 0, describeTransactions(txn))
 	r.query("an empty partition has no producers", 0, producersOf(topic, 0))
 	p := r.start("a producer starts", 4, starting(txn, 60000))
@@ -140,7 +140,7 @@ func commitAndAbort(r *run) {
 func txnRefusals(r *run) {
 	topic, _ := r.newTopic("t", 2, infiniteRetention)
 	txn, other := r.topic("a"), r.topic("b")
-	r.txnReady(txn, other)
+	r.awaitTxnCoordinator()
 	r.start("a producer starts", 4, starting(txn, 60000))
 	p := r.start("it starts again, so that there is an earlier epoch", 4, starting(txn, 60000))
 	q := r.start("another producer starts", 4, starting(other, 60000))
@@ -159,7 +159,6 @@ func txnRefusals(r *run) {
 		for _, commit := range []bool{true, false} {
 			verb := map[bool]string{true: "commits", false: "aborts"}[commit]
 			fresh := r.topic(fmt.Sprintf("fresh-%s-v%d", verb, v))
-			r.txnReady(fresh)
 			var f producer
 			r.unrecorded(func() { f = r.start("set-up", 4, starting(fresh, 60000)) })
 			r.end(fmt.Sprintf("%s nothing of a fresh producer, v%d", verb, v), v, f, commit)
@@ -204,7 +203,6 @@ func txnRefusals(r *run) {
 	// A refused batch may change the state of its partition. So each case has its own partition, in the open transaction of a
 	// third producer; most already contain one batch.
 	var c producer
-	r.txnReady(r.topic("c"))
 	r.unrecorded(func() {
 		r.start("set-up", 4, starting(r.topic("c"), 60000))
 		c = r.start("set-up", 4, starting(r.topic("c"), 60000))
@@ -302,8 +300,8 @@ func pledging(p producer, group, member string, generation int32, m committedOff
 func txnOffsets(r *run) {
 	topic, id := r.newTopic("t", 2)
 	txn, g := r.topic("a"), r.topic("g")
-	r.txnReady(txn)
-	r.groupReady(g)
+	r.awaitTxnCoordinator()
+	r.awaitGroupCoordinator()
 	r.start("a producer starts", 4, starting(txn, 60000))
 	p := r.start("it starts again, so that there is an earlier epoch", 4, starting(txn, 60000))
 	settledAdd := func(step string, v int16, p producer, group string) {
@@ -353,7 +351,6 @@ func txnOffsets(r *run) {
 	r.query("pledges with an unknown member of a group that is gone", 3, pledging(p, g, "nobody", 1, committedOffset{topic, id, 0, 1, ""}))
 	r.query("pledges with a generation and no member to a group that is gone", 3, pledging(p, g, "", 5, committedOffset{topic, id, 0, 1, ""}))
 	k := r.topic("k")
-	r.groupReady(k)
 	r.requestUnrecorded(8, committing(k, "", -1, committedOffset{topic, id, 0, 1, ""}))
 	settledAdd("adds a group that a plain commit made", 3, p, k)
 	r.query("pledges with an unknown member", 3, pledging(p, k, "nobody", 1, committedOffset{topic, id, 0, 1, ""}))
@@ -377,8 +374,8 @@ func txnOffsets(r *run) {
 func txnNewest(r *run) {
 	topic, id := r.newTopic("t", 1, infiniteRetention)
 	txn, g := r.topic("a"), r.topic("g")
-	r.txnReady(txn)
-	r.groupReady(g)
+	r.awaitTxnCoordinator()
+	r.awaitGroupCoordinator()
 	p := r.start("a producer starts", 5, starting(txn, 60000))
 	next := func(step string, commit bool) {
 		if a := r.end(step, 5, p, commit); a != nil && a.ErrorCode == 0 && a.ProducerID >= 0 {
@@ -437,7 +434,7 @@ func calm(resp kmsg.Response) bool {
 func txnTimeout(r *run) {
 	topic, _ := r.newTopic("t", 1, infiniteRetention)
 	txn := r.topic("a")
-	r.txnReady(txn)
+	r.awaitTxnCoordinator()
 	p := r.start("a producer with a timeout of 1 s", 4, starting(txn, 1000))
 	r.add("adds a partition", 3, p, topic, 0)
 	r.write("writes", 9, p, topic, txnBatch(p, 0, "a"))

@@ -34,7 +34,6 @@ func shareSessions(r *run) {
 	t := r.createTopic("t", 2)
 	g := r.topic("g")
 	r.shareReady(g, memberA, t, 2)
-	r.groupReady(r.topic("missing"), "")
 	fetchStep := func(step string, v int16, req *kmsg.ShareFetchRequest, edits ...func(*kmsg.ShareFetchRequest)) {
 		for _, e := range edits {
 			e(req)
@@ -272,7 +271,7 @@ func shareLocks(r *run) {
 func shareIsolation(r *run) {
 	t := r.createTopic("t", 1)
 	txn := r.topic("a")
-	r.txnReady(txn)
+	r.awaitTxnCoordinator()
 	all, committed := r.topic("all"), r.topic("committed")
 	r.shareReady(all, memberA, t, 1)
 	r.shareReady(committed, memberA, t, 1, config{"share.isolation.level", "read_committed"})

@@ -15,7 +15,7 @@ func init() { accessScenarios["18-access-cluster"] = accessCluster }
 func accessCluster(r *run) {
 	node := r.node()
 	t := r.createTopic("t", 1)
-	r.txnReady(r.topic("txn"))
+	r.awaitTxnCoordinator()
 	var bs []binding
 	for _, x := range aclOperations {
 		bs = append(bs, may("cluster-"+x.name, x.op, kmsg.ACLResourceTypeCluster, "kafka-cluster"))

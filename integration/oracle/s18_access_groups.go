@@ -14,7 +14,7 @@ func accessGroups(r *run) {
 	t := r.createTopic("t", 1)
 	names := r.matrix(kmsg.ACLResourceTypeGroup)
 	r.createACLs(may("alice", kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, t.name))
-	r.groupReady(names...)
+	r.awaitGroupCoordinator()
 	alice := r.asUser("alice")
 	request := func(step string, v int16, req kmsg.Request, looks ...func(kmsg.Response)) {
 		r.on(alice, step, v, req, looks...)

@@ -131,7 +131,7 @@ func accessTopics(r *run) {
 
 	r.createACLs(may("alice", kmsg.ACLOperationAll, kmsg.ACLResourceTypeGroup, r.topic("")).prefixed())
 	share, consumer := r.topic("share"), r.topic("consumer")
-	r.groupReady(share, consumer)
+	r.awaitGroupCoordinator()
 	for i, t := range append(all[:7:7], missing) {
 		member := fmt.Sprintf("AAAAAAAAAAAAAAAAAAA%02dQ", i)
 		request("a consumer subscribes to "+t.name, 1, firstHeartbeat(consumer, member, t.name), unassigned, level)
@@ -161,7 +161,6 @@ func accessTopics(r *run) {
 		return l
 	}
 	g := r.topic("plain")
-	r.groupReady(g)
 	request("commit offsets", 9, committing(g, "", -1, marks(1)...))
 	request("commit offsets by topic id", 10, committing(g, "", -1, marks(2)...))
 	r.requestUnrecorded(9, committing(g, "", -1, marks(3)[:len(ts)]...))
@@ -250,7 +249,7 @@ func brief(resp kmsg.Response) {
 // shareTopics sends the requests of a share group for all topics.
 func (r *run) shareTopics(alice *run, all []topicRef) {
 	g := r.topic("reader")
-	r.groupReady(g)
+	r.awaitGroupCoordinator()
 	read, acks := shareFetch(g, memberA, 0, all[0], 0), shareAcknowledge(g, memberA, 1, all[0], 0, ackOf(0, 0, accept))
 	offsets, move, forget := describeShareOffsets(g), alterShareOffsets(g, all[0].name, 0), deleteShareOffsets(g)
 	for i, t := range all {
