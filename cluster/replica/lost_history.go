@@ -42,6 +42,16 @@ func (p *Partition) rememberQuarantine() {
 	}
 }
 
+// markDisputedEpochs gives the log a fork if a log of another history was elected. The caller holds writeMu, and has not yet stored
+// that the election is applied.
+func (p *Partition) markDisputedEpochs(rec *metadata.Partition) error {
+	fork := partition.ForkAfterElection(rec, p.log.Fork(), p.log)
+	if fork == nil {
+		return nil
+	}
+	return p.log.MarkForked(*fork)
+}
+
 // disputed reports whether the log has records in leader epochs that the cluster may have used for other records.
 func (p *Partition) disputed() bool { return partition.Disputed(p.log.Fork(), p.log) }
 

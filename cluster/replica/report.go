@@ -59,5 +59,8 @@ func (p *Partition) reportNow() (r metadata.ReplicaReportItem, ok bool) {
 	if recordEpoch := partition.EpochBefore(r.End, p.log); recordEpoch < r.LastEpoch {
 		r.RecordEpoch = &recordEpoch
 	}
+	if fork := p.log.Fork(); fork != nil {
+		r.CommonEpoch = &fork.CommonEpoch
+	}
 	return p.withoutContradicted(r), true
 }

@@ -48,7 +48,10 @@ func (p *Partition) View(rec *metadata.Partition) (removed bool, err error) {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
 	if t.Loss && t.Role != partition.RoleRemoved {
-		err = p.resolvePartialLog(rec, t.Chosen) // first: a restart in between applies the loss again
+		err = p.resolvePartialLog(rec, t.Chosen) // before SetLoss: a restart in between applies the loss again
+		if err == nil && !t.Chosen {
+			err = p.markDisputedEpochs(rec)
+		}
 		if err == nil {
 			err = p.log.SetLoss(t.LossEpoch, t.LossHW)
 		}

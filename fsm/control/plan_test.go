@@ -25,7 +25,11 @@ func newPlanWorld(t *testing.T, recovery metadata.RecoveryPolicy, replicas ...in
 }
 
 func newPlanWorldOf(t *testing.T, rule metadata.CommitRule, recovery metadata.RecoveryPolicy, replicas ...int32) *planWorld {
-	w := &planWorld{sessionWorld: newSessionWorld(t), epoch: map[int32]int64{}}
+	return newPlanWorldIn(newSessionWorld(t), rule, recovery, replicas...)
+}
+
+func newPlanWorldIn(sessions *sessionWorld, rule metadata.CommitRule, recovery metadata.RecoveryPolicy, replicas ...int32) *planWorld {
+	w := &planWorld{sessionWorld: sessions, epoch: map[int32]int64{}}
 	for _, id := range replicas {
 		w.epoch[id] = w.alive(id)
 	}
@@ -60,8 +64,13 @@ func (w *planWorld) isr(ids ...int32) {
 }
 
 func (w *planWorld) report(id int32, lastEpoch int32, end int64) {
-	w.duties.reports.add(w.id, w.partition().LeaderEpoch,
-		metadata.ReplicaReport{Broker: metadata.BrokerEpoch{ID: id, Epoch: w.epoch[id]}, LastEpoch: lastEpoch, End: end})
+	w.reportItem(id, metadata.ReplicaReportItem{LastEpoch: lastEpoch, End: end})
+}
+
+// reportItem reports in the present leader epoch.
+func (w *planWorld) reportItem(id int32, item metadata.ReplicaReportItem) {
+	item.Partition, item.Epoch = w.id, w.partition().LeaderEpoch
+	w.duties.reports.add(metadata.BrokerEpoch{ID: id, Epoch: w.epoch[id]}, item)
 }
 
 func (w *planWorld) plan() *planner {
@@ -166,8 +175,8 @@ func TestIgnoresReportsOfOtherEpochsAndProcesses(t *testing.T) {
 	w.comeBack(2)
 	require.Equal(t, "recovery.policy wait-all: no report from nodes 2", w.plan().waitReasons[w.id], "another process")
 	w.report(2, 0, 1)
-	w.duties.reports.add(w.id, w.partition().LeaderEpoch-1,
-		metadata.ReplicaReport{Broker: metadata.BrokerEpoch{ID: 2, Epoch: w.epoch[2]}, LastEpoch: 9, End: 9})
+	w.duties.reports.add(metadata.BrokerEpoch{ID: 2, Epoch: w.epoch[2]},
+		metadata.ReplicaReportItem{Partition: w.id, Epoch: w.partition().LeaderEpoch - 1, LastEpoch: 9, End: 9})
 	require.Equal(t, int32(1), w.unsafe(w.plan()).Leader, "an older epoch")
 }
 

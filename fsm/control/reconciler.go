@@ -106,12 +106,7 @@ func (d *Reconciler) Note(delta metadata.Delta) (soon bool) {
 func (d *Reconciler) Report(broker metadata.BrokerEpoch, items []metadata.ReplicaReportItem) {
 	w := d.wanted[broker.ID]
 	for _, i := range items {
-		d.reports.add(i.Partition, i.Epoch, metadata.ReplicaReport{
-			Broker: broker, LastEpoch: i.LastEpoch, End: i.End, HW: i.HW, Partial: i.Partial,
-		})
-		if i.RecordEpoch != nil {
-			d.reports.addRecordEpoch(i.Partition, i.Epoch, broker, *i.RecordEpoch)
-		}
+		d.reports.add(broker, i)
 		delete(w, i.Partition)
 	}
 }

@@ -14,33 +14,22 @@ type reports map[record.PartitionID]*partitionReports
 type partitionReports struct {
 	epoch int32
 	by    map[int32]metadata.ReplicaReport
-	// recordEpochs has metadata.ReplicaReportItem.RecordEpoch of the reports that carry one.
-	recordEpochs map[metadata.BrokerEpoch]int32
+	// items are the same reports as sent, with the fields that elections do not carry into the raft log.
+	items map[int32]metadata.ReplicaReportItem
 }
 
-// add stores a report of one leader epoch. A newer epoch drops the reports of older ones.
-func (r reports) add(id record.PartitionID, epoch int32, report metadata.ReplicaReport) {
-	p := r[id]
-	if p == nil || p.epoch < epoch {
-		p = &partitionReports{epoch: epoch, by: map[int32]metadata.ReplicaReport{}}
-		r[id] = p
+// add stores a report. A newer leader epoch drops the reports of older ones.
+func (r reports) add(broker metadata.BrokerEpoch, item metadata.ReplicaReportItem) {
+	p := r[item.Partition]
+	if p == nil || p.epoch < item.Epoch {
+		p = &partitionReports{epoch: item.Epoch, by: map[int32]metadata.ReplicaReport{}, items: map[int32]metadata.ReplicaReportItem{}}
+		r[item.Partition] = p
 	}
-	if p.epoch == epoch {
-		p.by[report.Broker.ID] = report
-		delete(p.recordEpochs, report.Broker)
-	}
-}
-
-// addRecordEpoch completes the report that was just added.
-func (r reports) addRecordEpoch(id record.PartitionID, epoch int32, broker metadata.BrokerEpoch, recordEpoch int32) {
-	p := r[id]
-	if p.epoch != epoch {
+	if p.epoch != item.Epoch {
 		return
 	}
-	if p.recordEpochs == nil {
-		p.recordEpochs = map[metadata.BrokerEpoch]int32{}
-	}
-	p.recordEpochs[broker] = recordEpoch
+	p.by[broker.ID] = metadata.ReplicaReport{Broker: broker, LastEpoch: item.LastEpoch, End: item.End, HW: item.HW, Partial: item.Partial}
+	p.items[broker.ID] = item
 }
 
 // voteFor returns the report with which a replica votes for a candidate.
@@ -49,11 +38,31 @@ func (r reports) addRecordEpoch(id record.PartitionID, epoch int32, broker metad
 // last records have the same offset and epoch are identical, so such a replica may vote with the candidate's position: whatever was
 // committed on its log is on the candidate's.
 func (r reports) voteFor(id record.PartitionID, voter, candidate metadata.ReplicaReport) metadata.ReplicaReport {
-	recordEpoch, known := r[id].recordEpochs[voter.Broker]
-	if known && recordEpoch == candidate.LastEpoch && voter.End == candidate.End {
-		voter.LastEpoch = recordEpoch
+	recordEpoch := r[id].items[voter.Broker.ID].RecordEpoch
+	if recordEpoch != nil && *recordEpoch == candidate.LastEpoch && voter.End == candidate.End {
+		voter.LastEpoch = *recordEpoch
 	}
 	return voter
+}
+
+// forkOf returns nil unless the winner of an election has a log of a lost history, and another replica may have led beside it.
+//
+// The winner's high watermark says nothing about what the cluster has committed since the fork. A replica of the cluster's history
+// that has no records from after the fork does: that history continued at or above its high watermark.
+func (r reports) forkOf(p *metadata.Partition, winner int32, current []metadata.ReplicaReport) *metadata.ElectedFork {
+	items := r[p.ID].items
+	if items[winner].CommonEpoch == nil || len(p.Replicas) == 1 {
+		return nil
+	}
+	fork := &metadata.ElectedFork{CommonEpoch: *items[winner].CommonEpoch}
+	for _, report := range current {
+		item := items[report.Broker.ID]
+		recordEpoch := *cmp.Or(item.RecordEpoch, &item.LastEpoch)
+		if item.CommonEpoch == nil && recordEpoch <= fork.CommonEpoch {
+			fork.CommonEnd = max(fork.CommonEnd, item.HW)
+		}
+	}
+	return fork
 }
 
 // of returns the reports with current leader and broker epochs, sorted by node id.

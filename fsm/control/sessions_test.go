@@ -18,9 +18,11 @@ type sessionWorld struct {
 	now   time.Time
 }
 
-func newSessionWorld(t *testing.T) *sessionWorld {
+func newSessionWorld(t *testing.T) *sessionWorld { return newSessionWorldAt(t, metadata.LatestLevel) }
+
+func newSessionWorldAt(t *testing.T, level int32) *sessionWorld {
 	w := &sessionWorld{t: t, table: NewSessions(4 * time.Second), state: metadata.NewState(), now: time.Unix(1000, 0)}
-	w.apply(&metadata.SetCluster{ClusterID: "c", Level: metadata.LatestLevel})
+	w.apply(&metadata.SetCluster{ClusterID: "c", Level: level})
 	return w
 }
 

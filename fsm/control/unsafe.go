@@ -26,13 +26,18 @@ func (l *planner) planUnsafe(p *metadata.Partition, reports []metadata.ReplicaRe
 		l.waitReasons[p.ID] = reason
 		return
 	}
-	if l.mayElect(p.ID) {
-		_, forced := l.forced[p.ID]
-		l.unsafeElect = append(l.unsafeElect, metadata.UnsafeElection{
-			Partition: p.ID, Epoch: p.LeaderEpoch, Leader: chosen.Broker, Reports: reports,
-			Forced: forced || l.opt.Unclean(l.image.TopicByID(p.ID.Topic)),
-		})
+	if !l.mayElect(p.ID) {
+		return
 	}
+	_, forced := l.forced[p.ID]
+	election := metadata.UnsafeElection{
+		Partition: p.ID, Epoch: p.LeaderEpoch, Leader: chosen.Broker, Reports: reports,
+		Forced: forced || l.opt.Unclean(l.image.TopicByID(p.ID.Topic)),
+	}
+	if l.image.Level() >= metadata.ForkLevel {
+		election.Fork = l.reports.forkOf(p, chosen.Broker.ID, reports)
+	}
+	l.unsafeElect = append(l.unsafeElect, election)
 }
 
 // chooseUnsafe returns the report of the replica that should lead though records may be lost, or the reason to wait.

@@ -37,7 +37,7 @@ var commandKinds = map[Kind]struct {
 	KindAlterTopicConfigs:  {3, MinLevel, func() Command { return new(AlterTopicConfigs) }},
 	KindAlterPartitions:    {1, MinLevel, func() Command { return new(AlterPartitions) }},
 	KindElect:              {1, MinLevel, func() Command { return new(Elect) }},
-	KindUnsafeElect:        {1, MinLevel, func() Command { return new(UnsafeElect) }},
+	KindUnsafeElect:        {2, MinLevel, func() Command { return new(UnsafeElect) }},
 	KindCertify:            {1, MinLevel, func() Command { return new(Certify) }},
 	KindReplicaDamaged:     {1, MinLevel, func() Command { return new(ReplicaDamaged) }},
 	KindSetMinISR:          {1, MinLevel, func() Command { return new(SetMinISR) }},
@@ -113,6 +113,10 @@ func writtenVersion(cmd Command) uint16 {
 		}
 	case KindRegisterBroker:
 		if NeedsLevel(cmd) >= RolesLevel {
+			return 2
+		}
+	case KindUnsafeElect:
+		if NeedsLevel(cmd) >= ForkLevel {
 			return 2
 		}
 	case KindAlterBrokerConfigs:

@@ -226,6 +226,12 @@ func samples(level int32) []Command {
 		return nil
 	case RolesLevel:
 		return []Command{&RegisterBroker{Broker: Broker{ID: 2, Incarnation: "i", DirectoryID: "d", Roles: ControllerOnly}, ProducerIDFloor: 7}}
+	case ForkLevel:
+		winner := BrokerEpoch{ID: 2, Epoch: 17}
+		return []Command{&UnsafeElect{Elections: []UnsafeElection{{
+			Partition: record.PartitionID{Topic: record.TopicID{1, 2, 3}, Partition: 4}, Epoch: 3, Leader: winner,
+			Reports: []ReplicaReport{{Broker: winner, LastEpoch: 2, End: 9, HW: 8}}, Fork: &ElectedFork{CommonEpoch: 1, CommonEnd: 5},
+		}}}}
 	case RepairLevel:
 		return []Command{&GiveUpRanges{Broker: BrokerEpoch{ID: 2, Epoch: 17}, Items: []RangeLoss{{
 			Partition: record.PartitionID{Topic: record.TopicID{1, 2, 3}, Partition: 4}, LeaderEpoch: 3,

@@ -85,19 +85,37 @@ func (s *State) partitionEvent(kind string, p *Partition, broker int32, format s
 }
 
 // Lost returns the offsets that an unsafe election may have lost: all from first on. Those below committed were certainly committed. It
-// is a lower bound, because reported high watermarks may be stale, and at least first. first is 0 if the new leader's log is partial,
-// since it may lack the value of any key.
+// is a lower bound, because reported high watermarks may be stale, and at least first.
 func (u *UnsafeElection) Lost() (first, committed int64) {
 	for _, r := range u.Reports {
-		if r.Broker == u.Leader && !r.Partial {
-			first = r.End
+		if r.Broker == u.Leader {
+			first = u.keptBelow(r)
 		}
+	}
+	if u.Fork != nil {
+		first = min(first, u.Fork.CommonEnd)
 	}
 	committed = first
 	for _, r := range u.Reports {
 		committed = max(committed, r.HW)
 	}
 	return first, committed
+}
+
+// keptBelow returns an offset below which the winner's log has every committed record.
+//
+// The election's own epoch has had no leader. So a log of the epoch just before is a prefix of the last leader's, which had every
+// committed record. An older log may end in records that were never committed, and a later leader may have committed others at those
+// offsets. The other reports cannot rule that out, since a replica may have lost that leader's records. Only the winner's high watermark
+// is certain then.
+func (u *UnsafeElection) keptBelow(winner ReplicaReport) int64 {
+	switch {
+	case winner.Partial: // it may lack the value of any key
+		return 0
+	case winner.LastEpoch >= u.Epoch-1:
+		return winner.End
+	}
+	return min(winner.HW, winner.End)
 }
 
 // lossDetail describes the possibly lost offsets and each replica's report.

@@ -53,6 +53,9 @@ const RepairLevel int32 = 15
 // RolesLevel adds node roles, and skips producer ids when a node registers with a restored data directory.
 const RolesLevel int32 = 16
 
+// ForkLevel makes an unsafe election record that its winner's log is from a lost history.
+const ForkLevel int32 = 17
+
 // NeedsLevel is the lowest finalised metadata level at which a command may be proposed: a node of a lower one could not apply it.
 func NeedsLevel(cmd Command) int32 {
 	need := MinLevel
@@ -77,6 +80,10 @@ func NeedsLevel(cmd Command) int32 {
 	case *CreatePartitions:
 		if slices.ContainsFunc(c.Topics, func(m MorePartitions) bool { return m.ImportEpoch != NoImport }) {
 			need = ImportLevel
+		}
+	case *UnsafeElect:
+		if slices.ContainsFunc(c.Elections, func(e UnsafeElection) bool { return e.Fork != nil }) {
+			need = ForkLevel
 		}
 	case *Reassign:
 		need = QuorumLevel

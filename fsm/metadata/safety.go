@@ -116,6 +116,9 @@ func (s *State) unsafeElect(e UnsafeElection) error {
 	if s.head.level >= GroupsLevel {
 		next.LossLeader = e.Leader.ID
 	}
+	if e.Fork != nil {
+		next.Disputed = old.disputedBy(e.Fork, next.LeaderEpoch)
+	}
 	s.commit(old, next, allLost, bumpAlways)
 	s.partitionEvent(EventDataLoss, next, e.Leader.ID, "")
 	event := &s.pending.events[len(s.pending.events)-1]

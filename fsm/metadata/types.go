@@ -11,7 +11,7 @@ const NoNode int32 = -1
 // finalised one. No command above the finalised metadata level is proposed.
 const (
 	MinLevel    int32 = 1
-	LatestLevel int32 = RolesLevel
+	LatestLevel int32 = ForkLevel
 )
 
 // CommitRule decides when a record is committed and which replica may be elected (docs: the table of commit.rule).
@@ -142,6 +142,8 @@ type Partition struct {
 	LossEpoch         int32   `json:"lossEpoch"`     // leader epoch of the last unsafe election; 0 never; at most LeaderEpoch
 	// LossLeader is the winner of that election; 0 below GroupsLevel.
 	LossLeader int32 `json:"lossLeader,omitempty"`
+	// Disputed is nil unless an unsafe election has chosen a log of a lost history. From ForkLevel on.
+	Disputed *DisputedEpochs `json:"disputed,omitempty"`
 	// Missing lists committed records that the leader lacks, until an operator elects a leader or the replica is removed.
 	Missing []Missing `json:"missing,omitempty"`
 	// Lost lists the damaged ranges that were given up most recently, oldest first. From RepairLevel on.

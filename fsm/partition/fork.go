@@ -17,11 +17,27 @@ import (
 // it quarantine the replica, unless an unsafe election has reported a loss since. Whatever is truncated is set aside first.
 //
 // Once another replica has led, the disputed epochs must not reach followers either: they would take their own records of those epochs
-// for the same. Such a contradicted log stands for election with its common records only, and sets the rest aside if it wins.
+// for the same. Such a contradicted log stands for election with its common records only, and sets the rest aside if it wins. A log
+// that has met no leader stands with all its records. If it wins, the roles are reversed: the other replicas get a fork.
 
 // Disputed reports whether a log has records from after its fork, which may be nil.
 func Disputed(fork *record.Fork, f Facts) bool {
 	return fork != nil && EpochBefore(f.EndOffset(), f) > fork.CommonEpoch
+}
+
+// ForkAfterElection returns the fork that a log gets when it applies an unsafe election that it has not won, or nil if nothing changes.
+// known is its present fork, which may be nil. The election has reported the loss, so a new fork claims no record as committed.
+func ForkAfterElection(rec *metadata.Partition, known *record.Fork, f Facts) *record.Fork {
+	lastRecordEpoch := EpochBefore(f.EndOffset(), f)
+	if !rec.Disputed.Contains(lastRecordEpoch) || f.AppliedLoss() >= rec.Disputed.Before {
+		return nil
+	}
+	fork := record.Fork{CommonEpoch: rec.Disputed.After, LossEpoch: f.AppliedLoss()}
+	if known != nil {
+		fork = *known
+		fork.CommonEpoch = min(known.CommonEpoch, rec.Disputed.After)
+	}
+	return &fork
 }
 
 // CommonEnd returns where the records from before a fork end. It is below the log start if the log has none of them left.

@@ -5,6 +5,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/fsm/metadata"
 	"cordwood/logstore/record"
 )
 
@@ -47,4 +48,28 @@ func TestPlaceholderDecidesNothingAboutAFork(t *testing.T) {
 	require.False(t, placeholder.Compared())
 	got := JudgeForked(&record.Fork{CommonEpoch: 2}, rec, FollowerRequest{LeaderEpoch: rec.LeaderEpoch, Base: 3}, placeholder, follower)
 	require.Equal(t, Decision{Action: ActAppend}, got)
+}
+
+func TestElectionOfAnotherHistoryForksALog(t *testing.T) {
+	quarantined := &record.Fork{CommonEpoch: 3, HighWatermark: 3, Contradicted: true}
+	for name, tc := range map[string]struct {
+		epochs      []int32
+		appliedLoss int32
+		known, want *record.Fork
+	}{
+		"it has disputed records":         {epochs: []int32{1, 2, 3}, want: &record.Fork{CommonEpoch: 2}},
+		"it has only common records":      {epochs: []int32{1, 2, 2}},
+		"it is empty":                     {},
+		"it has copied from the winner":   {epochs: []int32{1, 2, 3}, appliedLoss: 5},
+		"it has records of a later epoch": {epochs: []int32{1, 3, 5}},
+		"it has a fork already": {
+			epochs: []int32{1, 2, 3}, known: quarantined, want: &record.Fork{CommonEpoch: 2, HighWatermark: 3, Contradicted: true},
+		},
+	} {
+		log, rec := newMemLog(tc.epochs...), record3(1)
+		log.loss = tc.appliedLoss
+		require.Nil(t, ForkAfterElection(rec, tc.known, log), name)
+		rec.Disputed = &metadata.DisputedEpochs{After: 2, Before: 5}
+		require.Equal(t, tc.want, ForkAfterElection(rec, tc.known, log), name)
+	}
 }

@@ -3,6 +3,7 @@
 package loops
 
 import (
+	"fmt"
 	"os"
 	"path/filepath"
 	"regexp"
@@ -35,6 +36,7 @@ func newFork(t *testing.T, c *e2e.Cluster) *fork {
 		c.Send(topic, 0, "common")
 		c.AwaitInSync(topic)
 	}
+	awaitStoredHighWatermark(t, c.Node(1), "orders", 1)
 	require.NoError(t, c.Kill())
 	for _, n := range f.restored {
 		f.copies = append(f.copies, copyData(t, n))
@@ -56,10 +58,13 @@ func newFork(t *testing.T, c *e2e.Cluster) *fork {
 }
 
 // awaitCheckpoint waits until node 3 has stored that three records of a topic are committed.
-func (f *fork) awaitCheckpoint(topic string) {
-	row := regexp.MustCompile(`(?m)^` + topic + ` 0 \S+ 3 `)
-	e2e.Await(f.t, time.Minute, "the high watermark is stored", func() error {
-		text, err := os.ReadFile(filepath.Join(f.Node(3).DataDir(), "cordwood-checkpoint"))
+func (f *fork) awaitCheckpoint(topic string) { awaitStoredHighWatermark(f.t, f.Node(3), topic, 3) }
+
+// awaitStoredHighWatermark waits until a node's checkpoint has this high watermark for partition 0 of a topic.
+func awaitStoredHighWatermark(t *testing.T, n *harness.Node, topic string, offset int) {
+	row := regexp.MustCompile(fmt.Sprintf(`(?m)^%s 0 \S+ %d `, topic, offset))
+	e2e.Await(t, time.Minute, "the high watermark is stored", func() error {
+		text, err := os.ReadFile(filepath.Join(n.DataDir(), "cordwood-checkpoint"))
 		return e2e.Check(row.Match(text), string(text), err)
 	})
 }
@@ -101,14 +106,14 @@ func (f *fork) awaitReport() {
 	require.Equal(f.t, []string{"0:common", "1:new-1", "2:new-2"}, f.CommittedValues("orders"))
 }
 
-// requireKept requires that a directory of node 3 has these records.
-func (f *fork) requireKept(pattern string, values ...string) {
-	dirs, err := filepath.Glob(filepath.Join(f.Node(3).DataDir(), pattern))
-	require.NoError(f.t, err)
-	require.Len(f.t, dirs, 1)
-	dump := e2e.At(f.t).CLI("log", "dump", dirs[0], "--records").RequireExit(0).Stdout
+// requireKept requires that a directory of a node has these records.
+func requireKept(t *testing.T, n *harness.Node, pattern string, values ...string) {
+	dirs, err := filepath.Glob(filepath.Join(n.DataDir(), pattern))
+	require.NoError(t, err)
+	require.Len(t, dirs, 1)
+	dump := e2e.At(t).CLI("log", "dump", dirs[0], "--records").RequireExit(0).Stdout
 	for _, value := range values {
-		require.Contains(f.t, dump, value)
+		require.Contains(t, dump, value)
 	}
 }
 
@@ -144,8 +149,8 @@ func TestRolledBackMajorityReportsWhatAReturningNodeHas(t *testing.T) {
 
 			require.Contains(t, f.CLI("health", "-o", "name").RequireExit(10).Stdout, "history-lost")
 			e2e.StopNodes(t, f.Node(3))
-			f.requireKept("orders-0", "lost-1", "lost-2")
-			f.requireKept("late-0.*-stray", "lost-topic")
+			requireKept(t, f.Node(3), "orders-0", "lost-1", "lost-2")
+			requireKept(t, f.Node(3), "late-0.*-stray", "lost-topic")
 			reset := e2e.At(t).CLI("node", "reset", "--yes", "--data", f.Node(3).DataDir()).RequireExit(0)
 			require.Contains(t, reset.Stderr, "quarantined replicas may have records that no other has: orders-0\n")
 			e2e.StartNode(t, f.Node(3))
@@ -155,9 +160,9 @@ func TestRolledBackMajorityReportsWhatAReturningNodeHas(t *testing.T) {
 	}
 }
 
-// Node 1 has other records than node 3 at the same offsets, perhaps in the same leader epoch, and would keep them as its follower.
-func TestQuarantinedReplicaLeadsOnlyWithTheCommonRecords(t *testing.T) {
-	e2e.Parallel(t)
+// newForkedPair writes offsets 1 and 2 of the topic pair on nodes 1 and 3, rolls node 1 back, and writes another record at offset 1.
+// Node 3 is left stopped.
+func newForkedPair(t *testing.T) *fork {
 	c := e2e.Start(t, 3, harness.Options{})
 	c.CreateTopicOn("pair", [][]int32{{1, 3}}, "min.insync.replicas=2") // so that node 1 stays eligible when it restarts
 	c.Send("pair", 0, "common")
@@ -169,6 +174,14 @@ func TestQuarantinedReplicaLeadsOnlyWithTheCommonRecords(t *testing.T) {
 	f.rollBack()
 	c.AlterConfig("pair", "min.insync.replicas", "1")
 	c.Send("pair", 0, "new-1")
+	return f
+}
+
+// Node 1 has other records than node 3 at the same offsets, perhaps in the same leader epoch, and would keep them as its follower.
+func TestQuarantinedReplicaLeadsOnlyWithTheCommonRecords(t *testing.T) {
+	e2e.Parallel(t)
+	f := newForkedPair(t)
+	c := f.Cluster
 	mark := c.MarkLogs()
 	e2e.StartNode(t, c.Node(3))
 	e2e.AwaitPartitions(t, c.Node(2), "pair", time.Minute, "a quarantine", func(p client.Partition) bool { return len(p.Info.Missing) > 0 })
@@ -183,11 +196,36 @@ func TestQuarantinedReplicaLeadsOnlyWithTheCommonRecords(t *testing.T) {
 	e2e.AwaitPartitions(t, c.Node(2), "pair", time.Minute, "node 3 leads", func(p client.Partition) bool { return p.Leader == 3 })
 	e2e.StartNode(t, c.Node(1))
 	c.AwaitInSync("pair")
-	f.requireKept("pair-0.*-stray", "lost-1", "lost-2")
+	requireKept(t, f.Node(3), "pair-0.*-stray", "lost-1", "lost-2")
 	c.Send("pair", 0, "after")
 	require.NoError(t, c.Node(3).Kill())
 	e2e.AwaitPartitions(t, c.Node(2), "pair", time.Minute, "node 1 leads", func(p client.Partition) bool { return p.Leader == 1 })
 	require.Equal(t, []string{"0:common", "1:after"}, c.CommittedValues("pair"))
+}
+
+// Node 3 meets no leader before it is elected, so it keeps its records. Node 1 has another at offset 1, perhaps in the same leader epoch.
+func TestReplicasFollowAnElectedLogOfTheLostHistory(t *testing.T) {
+	e2e.Parallel(t)
+	f := newForkedPair(t)
+	c := f.Cluster
+	c.AlterConfig("pair", "recovery.policy", "manual")
+	require.NoError(t, c.Node(1).Kill())
+	require.NoError(t, c.Node(1).Reboot())
+	e2e.StartNode(t, c.Node(1))
+	mark := c.MarkLogs()
+	e2e.StartNode(t, c.Node(3))
+	c.AwaitLog(mark, time.Minute, "the old vote of node 3 is removed", func(l e2e.LogLine) bool {
+		return l.Reason == "the node votes from another directory now"
+	})
+
+	require.NoError(t, c.Admin().Elect(t.Context(), client.Election{Topic: "pair", To: 3, Unclean: true}))
+	c.AwaitInSync("pair")
+	c.Send("pair", 0, "after")
+	require.NoError(t, c.Node(3).Kill())
+	e2e.AwaitPartitions(t, c.Node(2), "pair", time.Minute, "node 1 leads", func(p client.Partition) bool { return p.Leader == 1 })
+	require.Equal(t, []string{"0:common", "1:lost-1", "2:lost-2", "3:after"}, c.CommittedValues("pair"))
+	requireKept(t, c.Node(1), "pair-0.*-stray", "new-1")
+	requireLossFrom(t, c, "pair", 0)
 }
 
 // The runbook for a restored majority, where a node that does not vote has kept running with the later metadata.
@@ -212,8 +250,9 @@ func TestRestoredVotersTakeOverANodeWithLaterMetadata(t *testing.T) {
 		func(p client.Partition) bool { return p.Info.LossEpoch > 0 && len(p.ISR) == 3 })
 	c.AwaitInSync("sole")
 	require.Equal(t, []string{"0:common", "1:lost-1", "2:lost-2"}, c.CommittedValues("orders"), "the replica with the most records leads")
+	requireLossFrom(t, c, "orders", 1)
 	require.Equal(t, []string{"0:only-on-3"}, c.CommittedValues("sole"))
-	f.requireKept("late-0.*-stray", "lost-topic")
+	requireKept(t, f.Node(3), "late-0.*-stray", "lost-topic")
 	c.CreateTopic("late", 1)
 	c.AwaitInSync("late")
 
@@ -262,6 +301,6 @@ func TestQuarantinedReplicaKeepsItsRecords(t *testing.T) {
 	inISR(t, c.Node(1), c.Node(3), "trimmed")
 	f.awaitReport()
 	for _, pattern := range []string{"orders-0", "trimmed-0.*-stray", "moved-0.*-stray"} {
-		f.requireKept(pattern, "lost-1", "lost-2")
+		requireKept(t, f.Node(3), pattern, "lost-1", "lost-2")
 	}
 }

@@ -30,10 +30,11 @@ var Reachability = []Mutant{
 		{partition, `m.silent = true`, ``},
 	}},
 	{"noIdleVote", "a leader that wrote nothing cannot vote for an identical log", []Edit{
-		{control, `voter.LastEpoch = recordEpoch`, ``},
+		{control, `voter.LastEpoch = *recordEpoch`, ``},
 	}},
 	{"idleVoteByLength", "a leader that wrote nothing votes for any log of equal length", []Edit{
-		{control, `known && recordEpoch == candidate.LastEpoch &&`, `recordEpoch = candidate.LastEpoch; known &&`},
+		{control, `recordEpoch != nil && *recordEpoch == candidate.LastEpoch && voter.End == candidate.End {`,
+			`recordEpoch != nil && voter.End == candidate.End { recordEpoch = &candidate.LastEpoch;`},
 	}},
 	{"fenceFromBlockedPort", "a controller whose port is blocked fences the healthy nodes", []Edit{
 		{control, `return 2*missing > following`, `return missing < 0`},

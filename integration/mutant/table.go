@@ -17,6 +17,11 @@ var Checks = []Mutant{
 		{logstore, `d.copied = !o.Same(id)`, `d.copied = false && !o.Same(id)`},
 	}},
 
+	// Unsafe elections.
+	{"lossFromLogEnd", "a loss is reported from the winner's log end, although its tail replaces committed records", []Edit{
+		{metadata, `case winner.LastEpoch >= u.Epoch-1:`, `case true:`},
+	}},
+
 	// Balances and decommissions.
 	{"retireEarly", "a decommission removes a node that still holds replicas", []Edit{
 		{metadata, `if count := s.head.ReplicaCountOf(op.Node); count > 0 {`, `if count := s.head.ReplicaCountOf(op.Node); count < 0 {`},

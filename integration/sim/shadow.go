@@ -336,7 +336,8 @@ func (n *node) end() int64 {
 }
 
 // unsafeElected shortens the committed log to what the chosen leader has. The metadata has reported the loss.
-func (w *World) unsafeElected(e *metadata.UnsafeElection) {
+func (w *World) unsafeElected(event *metadata.Event) {
+	e := event.Unsafe
 	w.shadow.losses++
 	w.count("unsafe election")
 	if e.Forced {
@@ -362,6 +363,9 @@ func (w *World) unsafeElected(e *metadata.UnsafeElection) {
 	w.note("unsafe election of node %d: %d of %d committed records stay", n.id, keep, len(w.shadow.committed))
 	if keep < int64(len(w.shadow.committed)) {
 		w.count("records given up")
+		if first, _ := event.Lost(); first > keep {
+			w.fail("the election reports a possible loss from offset %d, but committed records are lost from %d", first, keep)
+		}
 	}
 	if len(w.shadow.committed) >= len(w.shadow.longest) {
 		w.shadow.longest = slices.Clone(w.shadow.committed)

@@ -159,7 +159,7 @@ func (w *World) apply(cmd metadata.Command) metadata.Result {
 			w.checkGivenUp(e.Range)
 		}
 		if e.Unsafe != nil {
-			w.unsafeElected(e.Unsafe)
+			w.unsafeElected(&e)
 		}
 	}
 	if p := w.head(); old != nil && p != nil && p != old {
