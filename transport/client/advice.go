@@ -93,7 +93,7 @@ var advice = map[string]Advice{
 		"Some nodes will run out of disk space before the others.",
 		"run cordwood cluster balance; --dry-run previews the moves", "cordwood cluster balance", "runbooks.md#disk-skew"},
 	RecordsMissing: {LevelCritical, "partition", "may have lost records",
-		"A replica has committed records that its leader lacks. Writes with acks=all are rejected until an operator elects a leader.",
+		"A replica has committed records that its leader lacks. Writes with acks=all are rejected until that replica is reset or removed.",
 		"keep that node's data directory, and inspect the partition with cordwood topic safety TOPIC", "", "restore.md#undetected-rollbacks"},
 	TopicsHidden: {LevelWarning, "", "The health of some topics is unknown",
 		"You are not authorized to describe every topic, so this page does not cover the whole cluster.",

@@ -356,7 +356,7 @@ func awaitsUpgrade(r client.Reason) bool { return r.Kind == client.RepairAwaitsU
 func (p *snapshot) atRisk() string {
 	switch n := &p.counts; {
 	case p.hasReason(client.RecordsMissing):
-		return "Acknowledged records that only one node has. They are kept until an operator elects a leader."
+		return "Acknowledged records that only one node has. Save them before you reset that node."
 	case n.singleISR > 0:
 		return fmt.Sprintf("%s %s one in-sync replica. Another failure may lose acknowledged records.",
 			plural(n.singleISR, "partition"), hasOrHave(n.singleISR))
