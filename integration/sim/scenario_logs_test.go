@@ -255,6 +255,21 @@ func TestS50_EmptiedLogKeepsItsEpoch(t *testing.T) {
 	})
 }
 
+// The shadow compares the reported offset with the committed log.
+func TestS51_ReportCoversWhatAnUncommittedTailReplaces(t *testing.T) {
+	byRule(t, Setup{}, func(t *testing.T, w *World) {
+		shared := namesOf(committed(t, w, 2)...)
+		tail := namesOf(w.write(A, 12)...)
+		w.kill(A)
+		w.out(A)
+		w.runQuietly()
+		committed(t, w, 1)
+		electUncleanly(t, w, A)
+		require.Equal(t, 1, w.shadow.losses)
+		require.Equal(t, append(shared, tail...), w.names(A))
+	})
+}
+
 // TestS51_SecondUnsafeElectionIsReportedToo
 func TestS51_SecondUnsafeElectionIsReportedToo(t *testing.T) {
 	byRule(t, Setup{}, func(t *testing.T, w *World) {
