@@ -35,13 +35,8 @@ func (b *Broker) registration() (*kmsg.BrokerRegistrationRequest, error) {
 			MinLevel: metadata.MinLevel, MaxLevel: metadata.LatestLevel, Version: b.opt.Version, Roles: b.roles(),
 		},
 		Clean: s.CleanFlag && b.inspection.Clean, Mismatch: s.Older || s.CleanFlag && !b.inspection.Clean, BootOK: s.BootKnown,
-	}
-	restored, err := b.dir.MetadataRestored()
-	if err != nil {
-		return nil, err
-	}
-	if restored || b.dir.Copied() {
-		r.ProducerIDFloor = metadata.ProducerIDFloorAt(time.Now().UnixMilli())
+		// Always, because a directory that was rolled back in place looks like the original.
+		ProducerIDFloor: metadata.ProducerIDFloorAt(time.Now().UnixMilli()),
 	}
 	for name, l := range b.cfg.Listeners {
 		host, port, err := net.SplitHostPort(l.Advertise)
