@@ -25,7 +25,7 @@ func TestReadsSnapshotWithDisputedEpochs(t *testing.T) {
 		&metadata.FenceBrokers{Brokers: []metadata.BrokerEpoch{first}}, restarted, &metadata.UnfenceBroker{Broker: winner},
 		&metadata.UnsafeElect{Elections: []metadata.UnsafeElection{{
 			Partition: id, Epoch: 1, Leader: winner, Reports: []metadata.ReplicaReport{{Broker: winner, LastEpoch: 4, End: 9}},
-			Fork: &metadata.ElectedFork{CommonEpoch: 2},
+			Fork: &metadata.ElectionFork{WinnerCommonEpoch: new(int32(2))},
 		}}},
 	} {
 		r := f.Apply(entry(t, uint64(11+i), cmd)).(metadata.Result)

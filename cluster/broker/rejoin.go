@@ -8,6 +8,7 @@ import (
 	"slices"
 
 	"cordwood/cluster/controller"
+	"cordwood/fsm/metadata"
 	"cordwood/logstore"
 	"cordwood/logstore/record"
 	"cordwood/logstore/vfs"
@@ -66,8 +67,13 @@ func forkOf(found *logstore.Found, fork *controller.ForkError) record.Fork {
 		return at
 	}
 	at.HighWatermark = found.CheckpointedHighWatermark()
-	if rec := fork.Common.Partition(found.ID); rec != nil {
-		at.CommonEpoch = rec.LeaderEpoch
+	rec := fork.Common.Partition(found.ID)
+	if rec == nil {
+		return at
+	}
+	at.CommonEpoch = rec.LeaderEpoch
+	if rec.Leader == metadata.NoNode { // an election keeps the epoch, so each history may have had its own leader in it
+		at.CommonEpoch--
 	}
 	return at
 }

@@ -65,7 +65,7 @@ func (p *Partition) disputes(epoch int32) bool {
 // all records are disputed.
 func (p *Partition) contradictedFrom() (offset int64, ok bool) {
 	fork := p.log.Fork()
-	if !partition.Disputed(fork, p.log) || !fork.Contradicted {
+	if !partition.Contradicted(fork, p.remoteLog(), p.log) {
 		return 0, false
 	}
 	return partition.CommonEnd(fork, p.log), true
@@ -84,23 +84,17 @@ func (p *Partition) withoutContradicted(r metadata.ReplicaReportItem) metadata.R
 	return r
 }
 
-// endForkToLead makes this log the partition's history, without its contradicted records. The caller holds writeMu.
-func (p *Partition) endForkToLead() error {
+// setAsideContradicted removes the contradicted records of a log that is about to lead. The caller holds writeMu.
+func (p *Partition) setAsideContradicted() error {
 	from, ok := p.contradictedFrom()
 	if !ok {
-		return p.log.EndFork()
+		return nil
 	}
 	if err := p.log.CopyToStray(from); err != nil {
 		return err
 	}
-	var err error
 	if from < p.log.StartOffset() {
-		err = p.log.Reset(0, record.NoEpoch)
-	} else {
-		err = p.log.Truncate(from)
+		return p.log.Reset(0, record.NoEpoch)
 	}
-	if err != nil {
-		return err
-	}
-	return p.log.EndFork()
+	return p.log.Truncate(from)
 }

@@ -61,10 +61,7 @@ func (p *Partition) View(rec *metadata.Partition) (removed bool, err error) {
 		}
 	}
 	if err == nil && t.StartLeading {
-		err = p.endForkToLead()
-	}
-	if err == nil && t.StartLeading {
-		err = p.continueRemoteLog(rec)
+		err = p.prepareLogToLead(rec)
 	}
 	epochStart := p.log.EndOffset()
 	if err == nil && t.StartLeading {
@@ -95,6 +92,17 @@ func (p *Partition) View(rec *metadata.Partition) (removed bool, err error) {
 	}
 	p.maybeFlush()
 	return false, nil
+}
+
+// prepareLogToLead makes this log the partition's history. The caller holds writeMu.
+func (p *Partition) prepareLogToLead(rec *metadata.Partition) error {
+	if err := p.setAsideContradicted(); err != nil {
+		return err
+	}
+	if err := p.continueRemoteLog(rec); err != nil {
+		return err
+	}
+	return p.log.EndFork() // last: a restart at the remote end sets a forked log aside
 }
 
 // applyDurability passes rec's durability to the log. With disk durability, a truncation is fsynced before any later append.

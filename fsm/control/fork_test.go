@@ -37,6 +37,15 @@ func TestElectionOfAForkedLogNamesWhatBothHistoriesHave(t *testing.T) {
 	}
 }
 
+func TestElectionAgainstAForkedLogReportsItsRecords(t *testing.T) {
+	w := forkedWorld(t, metadata.ForkLevel, 1, 2)
+	w.reportItem(2, metadata.ReplicaReportItem{LastEpoch: 6, End: 20, HW: 20})
+	plan := w.plan()
+	require.Nil(t, w.unsafe(plan).Disputed, "node 1 knows of its fork")
+	first, committed := plan.unsafeElect[0].Lost()
+	require.Equal(t, []int64{0, 90}, []int64{first, committed})
+}
+
 func TestElectionOfASoleReplicaDisputesNothing(t *testing.T) {
 	w := forkedWorld(t, metadata.ForkLevel, 1)
 	require.Nil(t, w.unsafe(w.plan()).Disputed)

@@ -45,21 +45,27 @@ func (r reports) voteFor(id record.PartitionID, voter, candidate metadata.Replic
 	return voter
 }
 
-// forkOf returns nil unless the winner of an election has a log of a lost history, and another replica may have led beside it.
+// electionFork returns nil unless a log of a lost history takes part in an election, and another replica may have led beside it.
 //
-// The winner's high watermark says nothing about what the cluster has committed since the fork. A replica of the cluster's history
-// that has no records from after the fork does: that history continued at or above its high watermark.
-func (r reports) forkOf(p *metadata.Partition, winner int32, current []metadata.ReplicaReport) *metadata.ElectedFork {
+// A high watermark of one history says nothing about what the other has committed since the fork. The exception is a replica of the
+// cluster's history that has no records from after the fork: both histories continued at or above its high watermark.
+func (r reports) electionFork(p *metadata.Partition, winner int32, current []metadata.ReplicaReport) *metadata.ElectionFork {
 	items := r[p.ID].items
-	if items[winner].CommonEpoch == nil || len(p.Replicas) == 1 {
+	var commonEpochs []int32
+	for _, report := range current {
+		if epoch := items[report.Broker.ID].CommonEpoch; epoch != nil {
+			commonEpochs = append(commonEpochs, *epoch)
+		}
+	}
+	if len(commonEpochs) == 0 || len(p.Replicas) == 1 {
 		return nil
 	}
-	fork := &metadata.ElectedFork{CommonEpoch: *items[winner].CommonEpoch}
+	fork := &metadata.ElectionFork{WinnerCommonEpoch: items[winner].CommonEpoch}
 	for _, report := range current {
 		item := items[report.Broker.ID]
 		recordEpoch := *cmp.Or(item.RecordEpoch, &item.LastEpoch)
-		if item.CommonEpoch == nil && recordEpoch <= fork.CommonEpoch {
-			fork.CommonEnd = max(fork.CommonEnd, item.HW)
+		if item.CommonEpoch == nil && recordEpoch <= slices.Min(commonEpochs) {
+			fork.KnownCommonBelow = max(fork.KnownCommonBelow, item.HW)
 		}
 	}
 	return fork

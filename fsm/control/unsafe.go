@@ -35,7 +35,7 @@ func (l *planner) planUnsafe(p *metadata.Partition, reports []metadata.ReplicaRe
 		Forced: forced || l.opt.Unclean(l.image.TopicByID(p.ID.Topic)),
 	}
 	if l.image.Level() >= metadata.ForkLevel {
-		election.Fork = l.reports.forkOf(p, chosen.Broker.ID, reports)
+		election.Fork = l.reports.electionFork(p, chosen.Broker.ID, reports)
 	}
 	l.unsafeElect = append(l.unsafeElect, election)
 }

@@ -230,7 +230,8 @@ func samples(level int32) []Command {
 		winner := BrokerEpoch{ID: 2, Epoch: 17}
 		return []Command{&UnsafeElect{Elections: []UnsafeElection{{
 			Partition: record.PartitionID{Topic: record.TopicID{1, 2, 3}, Partition: 4}, Epoch: 3, Leader: winner,
-			Reports: []ReplicaReport{{Broker: winner, LastEpoch: 2, End: 9, HW: 8}}, Fork: &ElectedFork{CommonEpoch: 1, CommonEnd: 5},
+			Reports: []ReplicaReport{{Broker: winner, LastEpoch: 2, End: 9, HW: 8}},
+			Fork:    &ElectionFork{KnownCommonBelow: 5, WinnerCommonEpoch: new(int32(1))},
 		}}}}
 	case RepairLevel:
 		return []Command{&GiveUpRanges{Broker: BrokerEpoch{ID: 2, Epoch: 17}, Items: []RangeLoss{{

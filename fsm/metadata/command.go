@@ -347,8 +347,8 @@ type UnsafeElection struct {
 	// Forced: an operator or the topic's settings allow an unclean election among the unfenced reporters
 	// (unclean.leader.election.enable, ElectLeaders type 1).
 	Forced bool `json:"forced,omitempty"`
-	// Fork is set if the winner's log is from a lost history.
-	Fork *ElectedFork `json:"fork,omitempty"`
+	// Fork is set if a reported log is from a lost history.
+	Fork *ElectionFork `json:"fork,omitempty"`
 }
 
 // UnsafeElect carries unsafe elections; each succeeds or fails independently and raises DataLossPossible.

@@ -2,7 +2,6 @@ package metadata
 
 import (
 	"fmt"
-	"strings"
 
 	"cordwood/logstore/record"
 )
@@ -48,28 +47,8 @@ type Event struct {
 	Unsafe    *UnsafeElection    `json:"unsafe,omitempty"` // of DataLossPossible after an unsafe election
 	Remote    *RemoteLog         `json:"-"`                // with Unsafe, in a tiered partition
 	Range     *LostRange         `json:"range,omitempty"`  // of DataLossPossible after a damaged range was given up
-}
 
-// Lost is UnsafeElection.Lost for a DataLossPossible event. It accounts for the remote log, which no election loses: a leader that ends
-// below it, or has an older epoch there, continues at its end. For a range that was given up, it returns its bounds.
-func (e *Event) Lost() (first, committed int64) {
-	if e.Range != nil {
-		return e.Range.From, e.Range.End
-	}
-	first, committed = e.Unsafe.Lost()
-	if e.Remote == nil {
-		return first, committed
-	}
-	for _, r := range e.Unsafe.Reports {
-		if r.Broker == e.Unsafe.Leader && (first < e.Remote.End || r.LastEpoch < e.Remote.EndEpoch) {
-			first = e.Remote.End
-		}
-	}
-	committed = first
-	for _, r := range e.Unsafe.Reports {
-		committed = max(committed, r.HW)
-	}
-	return first, committed
+	before *Partition // with Unsafe: the partition before the election
 }
 
 func (s *State) brokerEvent(kind string, id int32, format string, args ...any) {
@@ -82,56 +61,4 @@ func (s *State) partitionEvent(kind string, p *Partition, broker int32, format s
 		e.Topic = t.Name
 	}
 	s.pending.events = append(s.pending.events, e)
-}
-
-// Lost returns the offsets that an unsafe election may have lost: all from first on. Those below committed were certainly committed. It
-// is a lower bound, because reported high watermarks may be stale, and at least first.
-func (u *UnsafeElection) Lost() (first, committed int64) {
-	for _, r := range u.Reports {
-		if r.Broker == u.Leader {
-			first = u.keptBelow(r)
-		}
-	}
-	if u.Fork != nil {
-		first = min(first, u.Fork.CommonEnd)
-	}
-	committed = first
-	for _, r := range u.Reports {
-		committed = max(committed, r.HW)
-	}
-	return first, committed
-}
-
-// keptBelow returns an offset below which the winner's log has every committed record.
-//
-// The election's own epoch has had no leader. So a log of the epoch just before is a prefix of the last leader's, which had every
-// committed record. An older log may end in records that were never committed, and a later leader may have committed others at those
-// offsets. The other reports cannot rule that out, since a replica may have lost that leader's records. Only the winner's high watermark
-// is certain then.
-func (u *UnsafeElection) keptBelow(winner ReplicaReport) int64 {
-	switch {
-	case winner.Partial: // it may lack the value of any key
-		return 0
-	case winner.LastEpoch >= u.Epoch-1:
-		return winner.End
-	}
-	return min(winner.HW, winner.End)
-}
-
-// lossDetail describes the possibly lost offsets and each replica's report.
-func lossDetail(e *Event) string {
-	var b strings.Builder
-	u := e.Unsafe
-	first, committed := e.Lost()
-	fmt.Fprintf(&b, "broker %d leads: records at offset %d and above may be gone", u.Leader.ID, first)
-	if committed > first {
-		fmt.Fprintf(&b, ", and %d to %d were committed", first, committed-1)
-	}
-	for _, r := range u.Reports {
-		fmt.Fprintf(&b, "; broker %d: last epoch %d, end %d, high watermark %d", r.Broker.ID, r.LastEpoch, r.End, r.HW)
-		if r.Partial {
-			b.WriteString(", and lacks values that compaction removed for newer ones")
-		}
-	}
-	return b.String()
 }

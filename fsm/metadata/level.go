@@ -50,10 +50,10 @@ const ShareGroupsLevel int32 = 14
 // RepairLevel adds giving up damaged ranges. Their repair needs no metadata level. It also adds State.fenceBackfills.
 const RepairLevel int32 = 15
 
-// RolesLevel adds node roles, and skips producer ids when a node registers with a restored data directory.
+// RolesLevel adds node roles, and lets a registration skip producer ids.
 const RolesLevel int32 = 16
 
-// ForkLevel makes an unsafe election record that its winner's log is from a lost history.
+// ForkLevel makes an unsafe election account for logs of a lost history.
 const ForkLevel int32 = 17
 
 // NeedsLevel is the lowest finalised metadata level at which a command may be proposed: a node of a lower one could not apply it.

@@ -39,7 +39,7 @@ type ReplicaReportItem struct {
 	Partial bool `json:"partial,omitempty"`
 	// RecordEpoch is the epoch of the last record, if the replica led LastEpoch without writing. Earlier releases leave it out.
 	RecordEpoch *int32 `json:"recordEpoch,omitempty"`
-	// CommonEpoch is set if the log is from a lost history; see ElectedFork. Earlier releases leave it out.
+	// CommonEpoch is set if the log is from a lost history; see ElectionFork. Earlier releases leave it out.
 	CommonEpoch *int32 `json:"commonEpoch,omitempty"`
 }
 

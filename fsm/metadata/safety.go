@@ -116,13 +116,14 @@ func (s *State) unsafeElect(e UnsafeElection) error {
 	if s.head.level >= GroupsLevel {
 		next.LossLeader = e.Leader.ID
 	}
-	if e.Fork != nil {
-		next.Disputed = old.disputedBy(e.Fork, next.LeaderEpoch)
+	if e.Fork != nil && e.Fork.WinnerCommonEpoch != nil {
+		next.Disputed = old.disputedBy(*e.Fork.WinnerCommonEpoch, next.LeaderEpoch)
 	}
 	s.commit(old, next, allLost, bumpAlways)
 	s.partitionEvent(EventDataLoss, next, e.Leader.ID, "")
 	event := &s.pending.events[len(s.pending.events)-1]
 	event.Unsafe, event.Remote = &e, s.head.RemoteLog(e.Partition)
+	event.before = old
 	event.Detail = lossDetail(event)
 	return nil
 }

@@ -25,6 +25,17 @@ func Disputed(fork *record.Fork, f Facts) bool {
 	return fork != nil && EpochBefore(f.EndOffset(), f) > fork.CommonEpoch
 }
 
+// Contradicted reports whether a log has disputed records, and another replica is known to have led since the fork: the log has met
+// that leader, or the remote log has its records. fork and remote may be nil.
+func Contradicted(fork *record.Fork, remote *metadata.RemoteLog, f Facts) bool {
+	if !Disputed(fork, f) {
+		return false
+	}
+	forkKnown := fork.CommonEpoch != record.NoEpoch
+	uploadedSince := forkKnown && remote != nil && remote.EndEpoch > fork.CommonEpoch
+	return fork.Contradicted || uploadedSince
+}
+
 // ForkAfterElection returns the fork that a log gets when it applies an unsafe election that it has not won, or nil if nothing changes.
 // known is its present fork, which may be nil. The election has reported the loss, so a new fork claims no record as committed.
 func ForkAfterElection(rec *metadata.Partition, known *record.Fork, f Facts) *record.Fork {

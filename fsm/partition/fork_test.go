@@ -73,3 +73,12 @@ func TestElectionOfAnotherHistoryForksALog(t *testing.T) {
 		require.Equal(t, tc.want, ForkAfterElection(rec, tc.known, log), name)
 	}
 }
+
+func TestUploadSinceAForkContradictsIt(t *testing.T) {
+	log := newMemLog(1, 2, 3)
+	fork := &record.Fork{CommonEpoch: 2}
+	require.False(t, Contradicted(fork, nil, log))
+	require.False(t, Contradicted(fork, &metadata.RemoteLog{EndEpoch: 2}, log))
+	require.True(t, Contradicted(fork, &metadata.RemoteLog{EndEpoch: 3}, log))
+	require.False(t, Contradicted(&record.Fork{CommonEpoch: record.NoEpoch}, &metadata.RemoteLog{EndEpoch: 3}, log), "an unknown fork")
+}

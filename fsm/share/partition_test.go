@@ -223,6 +223,16 @@ func TestRewindAfterDataLoss(t *testing.T) {
 	}
 }
 
+// Both histories have an epoch 4, with other records from offset 90 on.
+func TestRewindTrustsNoDisputedEpoch(t *testing.T) {
+	log := fakeLog{epochs: []partition.EpochEnd{{Epoch: 2, End: 90}, {Epoch: 4, End: 200}}}
+	stored := group.ShareSnapshot{StartOffset: 100, Epochs: []group.ShareEpochEnd{{Epoch: 4, End: math.MaxInt64}, {Epoch: 2, End: 90}}}
+	for commonEpoch, want := range map[int32]int64{4: 100, 2: 90, -1: 0} {
+		leader := metadata.Partition{LeaderEpoch: 5, LossEpoch: 5, Disputed: &metadata.DisputedEpochs{After: commonEpoch, Before: 5}}
+		require.Equal(t, want, mustLoad(t, stored, leader, log, defaultSettings()).Write().StartOffset, "common epoch %d", commonEpoch)
+	}
+}
+
 func TestLateAcknowledgementFailsAfterTheStartOffsetHasPassed(t *testing.T) {
 	p, log := newTestPartition(t, defaultSettings()), batchesOf(2)
 	fetch(p, t0, claim("slow"), log)

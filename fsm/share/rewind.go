@@ -4,7 +4,9 @@ import (
 	"math"
 
 	"cordwood/fsm/group"
+	"cordwood/fsm/metadata"
 	"cordwood/fsm/partition"
+	"cordwood/logstore/record"
 )
 
 // After an unsafe election, offsets are reused for other records, and the stored state must not hide those. It stays valid for the prefix
@@ -54,6 +56,23 @@ func CommonPrefix(epochEnd func(epoch int32) (partition.EpochEnd, error), stored
 		}
 	}
 	return 0, nil
+}
+
+// EpochEnds answers as Log.EpochEnd does.
+type EpochEnds = func(epoch int32) (partition.EpochEnd, error)
+
+// WithoutDisputed returns epochEnd for CommonPrefix. If a log of a lost history was elected after the state was stored, the result hides
+// the disputed epochs: each has had two leaders, so they prove nothing. disputed may be nil.
+func WithoutDisputed(epochEnd EpochEnds, disputed *metadata.DisputedEpochs, stored group.ShareReadResult) EpochEnds {
+	return func(epoch int32) (partition.EpochEnd, error) {
+		if !disputed.Contains(epoch) || stored.WriteEpoch >= disputed.Before {
+			return epochEnd(epoch)
+		}
+		if disputed.After == record.NoEpoch {
+			return partition.EpochEnd{Epoch: record.NoEpoch}, nil
+		}
+		return epochEnd(disputed.After)
+	}
 }
 
 // rewind forgets the state from offset on. The next write carries the result together with the new loss epoch.

@@ -49,7 +49,7 @@ func Load(stored group.ShareReadResult, leader *metadata.Partition, log Log, set
 		}
 		p.sequence++
 	case stored.LossEpoch < leader.LossEpoch:
-		common, err := CommonPrefix(log.EpochEnd, stored)
+		common, err := CommonPrefix(WithoutDisputed(log.EpochEnd, leader.Disputed, stored), stored)
 		if err != nil {
 			return nil, err
 		}

@@ -48,13 +48,18 @@ func newFork(t *testing.T, c *e2e.Cluster) *fork {
 	c.CreateTopicOn("late", [][]int32{{1, 2, 3}})
 	c.Send("late", 0, "lost-topic")
 	for _, n := range c.Nodes[2:] {
-		e2e.Await(t, time.Minute, "the history is stored", func() error {
-			info, err := os.Stat(filepath.Join(n.DataDir(), "raft", "history.json"))
-			return e2e.Check(err == nil && info.ModTime().After(created), err)
-		})
+		awaitStoredHistory(t, n, created)
 	}
 	f.awaitCheckpoint("orders")
 	return f
+}
+
+// awaitStoredHistory waits until a node has stored its raft terms after a time.
+func awaitStoredHistory(t *testing.T, n *harness.Node, after time.Time) {
+	e2e.Await(t, time.Minute, "the history is stored", func() error {
+		info, err := os.Stat(filepath.Join(n.DataDir(), "raft", "history.json"))
+		return e2e.Check(err == nil && info.ModTime().After(after), err)
+	})
 }
 
 // awaitCheckpoint waits until node 3 has stored that three records of a topic are committed.
@@ -225,6 +230,67 @@ func TestReplicasFollowAnElectedLogOfTheLostHistory(t *testing.T) {
 	e2e.AwaitPartitions(t, c.Node(2), "pair", time.Minute, "node 1 leads", func(p client.Partition) bool { return p.Leader == 1 })
 	require.Equal(t, []string{"0:common", "1:lost-1", "2:lost-2", "3:after"}, c.CommittedValues("pair"))
 	requireKept(t, c.Node(1), "pair-0.*-stray", "new-1")
+	requireLossFrom(t, c, "pair", 0)
+}
+
+// The backup has a partition without a leader, so both histories write in the leader epoch that it shows.
+func TestRollbackToAPartitionWithoutALeader(t *testing.T) {
+	e2e.Parallel(t)
+	c := e2e.Start(t, 5, harness.Options{RaftSettings: []string{"voters: 3"}})
+	awaitLeader := func(id int32) {
+		e2e.AwaitPartitions(t, c.Node(1), "pair", time.Minute, fmt.Sprint("leader ", id), func(p client.Partition) bool { return p.Leader == id })
+	}
+	restored := c.Nodes[:4]
+	startRestored := func() {
+		for _, n := range restored {
+			require.NoError(t, n.Start())
+		}
+		for _, n := range restored {
+			require.NoError(t, n.WaitReady(e2e.Context(t, time.Minute)))
+		}
+		awaitLeader(4)
+	}
+	c.CreateTopicOn("pair", [][]int32{{4, 5}}, "min.insync.replicas=2", "recovery.policy=manual")
+	c.Send("pair", 0, "common")
+	c.AwaitInSync("pair")
+	e2e.StopNodes(t, c.Node(5))
+	e2e.StopNodes(t, c.Node(4))
+	awaitLeader(metadata.NoNode)
+	require.NoError(t, c.Kill(c.Nodes[:3]...))
+	var copies []string
+	for _, n := range restored {
+		copies = append(copies, copyData(t, n))
+	}
+
+	startRestored()
+	started := time.Now()
+	e2e.StartNode(t, c.Node(5))
+	c.AwaitInSync("pair")
+	c.Send("pair", 0, "lost-1")
+	c.Send("pair", 0, "lost-2")
+	lostIDs := newProducerIDs(t, c)
+	awaitStoredHistory(t, c.Node(5), started)
+	awaitStoredHighWatermark(t, c.Node(5), "pair", 3)
+	require.NoError(t, c.Kill())
+	for i, n := range restored {
+		restoreOver(t, n, copies[i])
+	}
+
+	startRestored()
+	c.AlterConfig("pair", "min.insync.replicas", "1")
+	e2e.At(t, c.Node(4).External).Send("pair", 0, "new-1")
+	require.NoError(t, c.Node(4).Kill())
+	require.NoError(t, c.Node(4).Reboot())
+	e2e.StartNode(t, c.Node(4))
+	e2e.StartNode(t, c.Node(5))
+	require.Greater(t, slices.Min(newProducerIDs(t, c)), slices.Max(lostIDs), "a reused id makes a new record look like a retry")
+	require.NoError(t, c.Admin().Elect(t.Context(), client.Election{Topic: "pair", To: 5, Unclean: true}))
+	c.AwaitInSync("pair")
+	c.Send("pair", 0, "after")
+	require.NoError(t, c.Node(5).Kill())
+	awaitLeader(4)
+	require.Equal(t, []string{"0:common", "1:lost-1", "2:lost-2", "3:after"}, c.CommittedValues("pair"))
+	requireKept(t, c.Node(4), "pair-0.*-stray", "new-1")
 	requireLossFrom(t, c, "pair", 0)
 }
 

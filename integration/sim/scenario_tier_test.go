@@ -7,6 +7,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"cordwood/fsm/metadata"
+	"cordwood/logstore/record"
 )
 
 // tieredSetup leaves the placement of leaders to the script. A segment holds two batches, and local retention keeps nothing.
@@ -137,6 +138,25 @@ func TestS182_UncleanLeaderRestartsAtRemoteEnd(t *testing.T) {
 			})
 		})
 	}
+}
+
+// A's records may be the only copy of what a lost history has committed.
+func TestS182_ForkedLeaderKeepsTheLogThatItRestarts(t *testing.T) {
+	byRule(t, tieredSetup, func(t *testing.T, w *World) {
+		shared := namesOf(committed(t, w, 1)...)
+		w.isolate(A)
+		own := namesOf(w.write(A, 9)...)
+		failover(t, w, B, B, C)
+		committed(t, w, 6)
+		end := uploads(t, w, B, C)
+		require.NoError(t, w.log(A).MarkForked(record.Fork{CommonEpoch: w.log(A).LastEpoch()}))
+		forceLeader(t, w, A, B, C)
+		catchUp(w)
+		w.pass(10 * time.Second)
+		require.Equal(t, end, w.node(A).leader().StartOffset())
+		require.Nil(t, w.log(A).Fork())
+		require.Equal(t, append(shared, own...), strayNames(t, w, A))
+	})
 }
 
 func TestS183_UncleanLeaderStartsAtLogStartWithoutStore(t *testing.T) {

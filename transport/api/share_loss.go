@@ -33,7 +33,7 @@ func (h *Handlers) rewindShareOffsets(ctx context.Context, groups []kmsg.Describ
 				wg.Go(func() {
 					defer func() { <-slots }()
 					id := record.PartitionID{Topic: t.TopicID, Partition: p.Partition}
-					common, err := share.CommonPrefix(func(epoch int32) (partition.EpochEnd, error) { return h.askEpochEnd(ctx, id, epoch) }, stored)
+					common, err := h.shareCommonPrefix(ctx, id, stored)
 					if err != nil {
 						p.ErrorCode, p.ErrorMessage = kerr.LeaderNotAvailable.Code, message(err)
 						return
@@ -44,6 +44,15 @@ func (h *Handlers) rewindShareOffsets(ctx context.Context, groups []kmsg.Describ
 		}
 	}
 	wg.Wait()
+}
+
+// shareCommonPrefix is share.CommonPrefix for the log of a partition's leader.
+func (h *Handlers) shareCommonPrefix(ctx context.Context, id record.PartitionID, stored group.ShareReadResult) (int64, error) {
+	epochEnd := func(epoch int32) (partition.EpochEnd, error) { return h.askEpochEnd(ctx, id, epoch) }
+	if rec := h.Metadata.Image().Partition(id); rec != nil {
+		epochEnd = share.WithoutDisputed(epochEnd, rec.Disputed, stored)
+	}
+	return share.CommonPrefix(epochEnd, stored)
 }
 
 // askEpochEnd asks the leader of a partition where an epoch ends.
