@@ -16,6 +16,11 @@ import (
 	"cordwood/transport/client"
 )
 
+// startWithTwoBrokers starts a cluster whose nodes 4 and 5 never vote, so that both can be down.
+func startWithTwoBrokers(t *testing.T) *e2e.Cluster {
+	return e2e.Start(t, 5, harness.Options{Roles: map[int]string{4: "broker", 5: "broker"}})
+}
+
 // requireLossFrom requires that health reports a possible loss in partition 0 of a topic, from exactly this offset.
 func requireLossFrom(t *testing.T, c *e2e.Cluster, topic string, offset int64) {
 	t.Helper()
@@ -31,7 +36,7 @@ func requireLossFrom(t *testing.T, c *e2e.Cluster, topic string, offset int64) {
 // The old leader's log is the longest, but ends in records that were never committed. Its successor acknowledged others at those offsets.
 func TestUnsafeElectionReportsRecordsThatAnUncommittedTailReplaces(t *testing.T) {
 	e2e.Parallel(t)
-	c := e2e.Start(t, 5, harness.Options{})
+	c := startWithTwoBrokers(t)
 	old, successor := c.Node(4), c.Node(5)
 	c.CreateTopicOn("orders", [][]int32{{4, 5}}, "min.insync.replicas=2")
 	c.Send("orders", 0, "common")

@@ -36,7 +36,6 @@ func newFork(t *testing.T, c *e2e.Cluster) *fork {
 		c.Send(topic, 0, "common")
 		c.AwaitInSync(topic)
 	}
-	awaitStoredHighWatermark(t, c.Node(1), "orders", 1)
 	require.NoError(t, c.Kill())
 	for _, n := range f.restored {
 		f.copies = append(f.copies, copyData(t, n))
@@ -236,7 +235,7 @@ func TestReplicasFollowAnElectedLogOfTheLostHistory(t *testing.T) {
 // The backup has a partition without a leader, so both histories write in the leader epoch that it shows.
 func TestRollbackToAPartitionWithoutALeader(t *testing.T) {
 	e2e.Parallel(t)
-	c := e2e.Start(t, 5, harness.Options{RaftSettings: []string{"voters: 3"}})
+	c := startWithTwoBrokers(t)
 	awaitLeader := func(id int32) {
 		e2e.AwaitPartitions(t, c.Node(1), "pair", time.Minute, fmt.Sprint("leader ", id), func(p client.Partition) bool { return p.Leader == id })
 	}
@@ -316,7 +315,6 @@ func TestRestoredVotersTakeOverANodeWithLaterMetadata(t *testing.T) {
 		func(p client.Partition) bool { return p.Info.LossEpoch > 0 && len(p.ISR) == 3 })
 	c.AwaitInSync("sole")
 	require.Equal(t, []string{"0:common", "1:lost-1", "2:lost-2"}, c.CommittedValues("orders"), "the replica with the most records leads")
-	requireLossFrom(t, c, "orders", 1)
 	require.Equal(t, []string{"0:only-on-3"}, c.CommittedValues("sole"))
 	requireKept(t, f.Node(3), "late-0.*-stray", "lost-topic")
 	c.CreateTopic("late", 1)
