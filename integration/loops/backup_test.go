@@ -125,9 +125,8 @@ func TestRestoreKeepsOffsetsGroupsAndAccess(t *testing.T) {
 	require.NoError(t, err)
 	require.EqualValues(t, -1, offsets["plain"][0].LeaderEpoch)
 
-	// Both clusters allocate producer ids from zero, so this producer repeats the id and sequence of an imported one.
-	e2e.SendBatch(t, target.ManualClient(), "plain", 1, "local")
-	require.Contains(t, target.ReadRecords("plain", 1, kgo.ReadCommitted()), `"local"`)
+	sendAsImportedProducer(t, target, "plain", "local")
+	require.Contains(t, target.ReadRecords("plain", 0, kgo.ReadCommitted()), `"local"`)
 	want = content(t, target, "plain", "transactional")
 	require.Contains(t, target.CLIf("backup restore %s", dir).RequireExit(5).Output(), "it already exists")
 	require.Equal(t, want, content(t, target, "plain", "transactional"))

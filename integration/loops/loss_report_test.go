@@ -21,6 +21,19 @@ func startWithTwoBrokers(t *testing.T) *e2e.Cluster {
 	return e2e.Start(t, 5, harness.Options{Roles: map[int]string{4: "broker", 5: "broker"}})
 }
 
+// electedLogEnd returns the winner's log end from the DataLossPossible event of an election. If no later leader has written, the loss
+// begins exactly there. The cluster cannot always know that, so the event must name either that offset or the winner's high watermark.
+func electedLogEnd(t *testing.T, event e2e.LogLine) int64 {
+	t.Helper()
+	_, report, found := strings.Cut(event.Detail, fmt.Sprintf("; broker %d: ", event.Broker))
+	require.True(t, found, event)
+	var lastEpoch, end, highWatermark int64
+	_, err := fmt.Sscanf(report, "last epoch %d, end %d, high watermark %d", &lastEpoch, &end, &highWatermark)
+	require.NoError(t, err, event)
+	require.Contains(t, []int64{end, min(highWatermark, end)}, event.MayBeGoneFrom, event)
+	return end
+}
+
 // requireLossFrom requires that health reports a possible loss in partition 0 of a topic, from exactly this offset.
 func requireLossFrom(t *testing.T, c *e2e.Cluster, topic string, offset int64) {
 	t.Helper()

@@ -5,9 +5,11 @@ package loops
 import (
 	"fmt"
 	"path/filepath"
+	"slices"
 	"strings"
 	"sync"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -31,15 +33,39 @@ func (m *mirrorTest) hold(args string) *proc.Process {
 	return promote
 }
 
+// idempotentProduce returns a request with one record of a producer for partition 0 of a topic.
+func idempotentProduce(t *testing.T, topic string, producerID int64, sequence int32, value string) *kmsg.ProduceRequest {
+	batch := record.NewBatch(0, record.NewRecord{Value: []byte(value), Timestamp: time.Now().UnixMilli()})
+	h, err := record.ParseHeader(batch)
+	require.NoError(t, err)
+	h.ProducerID, h.ProducerEpoch, h.BaseSequence = producerID, 0, sequence
+	return &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{{Topic: topic,
+		Partitions: []kmsg.ProduceRequestTopicPartition{{Records: record.AppendBatch(nil, h, batch[record.HeaderSize:])}}}}}
+}
+
+// sendAsImportedProducer starts a producer that has the id of the last batch in partition 0 of a topic. Two clusters can allocate the same
+// id. Were the imported state kept, its record would be rejected, or dropped as a duplicate.
+func sendAsImportedProducer(t *testing.T, e *e2e.Endpoint, topic, value string) {
+	batches := logsOf(t, e, topic)[0].Batches
+	imported := batches[len(batches)-1].ProducerID
+	require.GreaterOrEqual(t, imported, int64(0))
+	req := idempotentProduce(t, topic, imported, 0, value)
+	e2e.Await(t, e2e.LongWait, "the record is acknowledged", func() error {
+		described := e.Metadata(topic)
+		first := slices.IndexFunc(described.Partitions, func(p kmsg.MetadataResponseTopicPartition) bool { return p.Partition == 0 })
+		req.Topics[0].TopicID = described.TopicID
+		resp, err := req.RequestWith(t.Context(), e.SharedClient().Broker(int(described.Partitions[first].Leader)))
+		if err != nil {
+			return err
+		}
+		return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
+	})
+}
+
 // sendSequence sends t/0 one record of an idempotent producer, without retries.
 func (m *mirrorTest) sendSequence(sequence int32) error {
 	m.t.Helper()
-	batch := record.NewBatch(0, record.NewRecord{Value: fmt.Append(nil, "sequence", sequence), Timestamp: 1})
-	h, err := record.ParseHeader(batch)
-	require.NoError(m.t, err)
-	h.ProducerID, h.ProducerEpoch, h.BaseSequence = 1_000_000, 0, sequence
-	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 60_000, Topics: []kmsg.ProduceRequestTopic{{Topic: "t",
-		Partitions: []kmsg.ProduceRequestTopicPartition{{Records: record.AppendBatch(nil, h, batch[record.HeaderSize:])}}}}}
+	req := idempotentProduce(m.t, "t", 1_000_000, sequence, fmt.Sprint("sequence", sequence))
 	resp := e2e.Request(m.t, m.nodes.Nodes[0], 9, req).(*kmsg.ProduceResponse)
 	return kerr.ErrorForCode(resp.Topics[0].Partitions[0].ErrorCode)
 }

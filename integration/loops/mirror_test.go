@@ -200,8 +200,7 @@ func TestMirrorAfterPromotion(t *testing.T) {
 	require.Equal(t, []string{"first"}, m.promoted())
 	require.Contains(t, m.exits(7, "delete", ""), "second")
 
-	// Both clusters allocate producer ids from zero. Were the imported state kept, this batch would be dropped as a duplicate.
-	m.target.Send("first", 0, "b")
+	sendAsImportedProducer(t, m.target, "first", "b")
 	batches := logsOf(t, m.target, "first")[0].Batches
 	require.Equal(t, []string{"0:a", "1:b"}, m.target.CommittedValues("first"))
 	require.Equal(t, []any{batches[0].ProducerID, batches[0].BaseSequence}, []any{batches[1].ProducerID, batches[1].BaseSequence})

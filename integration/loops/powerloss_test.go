@@ -147,7 +147,7 @@ func (p *powerCut) checkTopic(t *testing.T, k commitKind, round int, table *Tabl
 	for _, l := range e2e.Events(lines, "DataLossPossible") {
 		_, twice := from[l.Partition]
 		require.False(t, twice, "two loss events of %s/%d", k.name(), l.Partition)
-		from[l.Partition] = l.MayBeGoneFrom
+		from[l.Partition] = electedLogEnd(t, l)
 	}
 	before, after := p.before[k.name()], p.after[k.name()]
 	e2e.StopWriter(t, after, 30*time.Second)
@@ -164,7 +164,7 @@ func (p *powerCut) checkTopic(t *testing.T, k commitKind, round int, table *Tabl
 	table.Add(round, came, k.name(), len(unsafe), fmt.Sprint(from), took, v.Acknowledged, v.Lost, lost, v.Verdict)
 	require.Zero(t, v.Duplicated+v.Reordered, "%+v", v)
 	require.Equal(t, before.Acked()+after.Acked(), v.Acknowledged)
-	require.Equal(t, lost, v.Lost, "gone is what the events named: %v", from)
+	require.Equal(t, lost, v.Lost, "gone is what the elected logs lack: %v", from)
 	if k.durability == "disk" {
 		require.Empty(t, from, "nothing that counts from disk is said to be lost")
 		require.Empty(t, unsafe, "somebody has everything")

@@ -58,7 +58,7 @@ type reboot struct {
 
 	cut, undone int
 	took        time.Duration // from the last registration to the last partition's leader
-	from        map[int]int64 // offsets that the events named, by partition
+	from        map[int]int64 // ends of the elected logs, by partition
 	v           e2e.Verified
 }
 
@@ -96,7 +96,7 @@ func (r *reboot) run(t *testing.T, rng *rand.Rand, flush string) {
 
 	lost := lostFrom(t, before.File, r.from)
 	r.v = c.VerifyWithin(3*time.Second, "loop", before.File, after.File)
-	require.Equal(t, lost, r.v.Lost, "gone is what the events named: %v of %d records acknowledged before", r.from, before.Acked())
+	require.Equal(t, lost, r.v.Lost, "gone is what the elected logs lack: %v of %d records acknowledged before", r.from, before.Acked())
 	require.Zero(t, r.v.Duplicated+r.v.Reordered, "%+v", r.v)
 	require.Equal(t, before.Acked()+after.Acked(), r.v.Acknowledged)
 }
@@ -114,7 +114,7 @@ func (r *reboot) read(t *testing.T, lines []e2e.LogLine) {
 		case l.Kind == "DataLossPossible":
 			_, twice := r.from[l.Partition]
 			require.False(t, twice, "two loss events of partition %d", l.Partition)
-			r.from[l.Partition] = l.MayBeGoneFrom
+			r.from[l.Partition] = electedLogEnd(t, l)
 		case l.Msg == logmsg.Leading && l.Topic == "loop":
 			if _, ok := led[l.Partition]; !ok {
 				led[l.Partition] = l.Time

@@ -186,14 +186,14 @@ func TestClusterRestoredFromDifferentMoments(t *testing.T) {
 			if from[l.Topic] == nil {
 				from[l.Topic] = map[int]int64{}
 			}
-			from[l.Topic][l.Partition] = l.MayBeGoneFrom
+			from[l.Topic][l.Partition] = electedLogEnd(t, l)
 		}
 		for _, rule := range bothRules {
 			w := r.writers[rule]
 			lost := lostFrom(t, w.File, from[rule])
 			v := r.c.VerifyWithin(3*time.Second, rule, w.File)
 			table.Add(round, rule, ready, fmt.Sprint(from[rule]), v.Acknowledged, v.Lost, v.Verdict)
-			require.Equal(t, lost, v.Lost, "gone is what the events named: %v", from[rule])
+			require.Equal(t, lost, v.Lost, "gone is what the elected logs lack: %v", from[rule])
 			require.Zero(t, v.Duplicated+v.Reordered, "%+v", v)
 		}
 		// No node suspects a restore again, although the copies are younger than the others remember them.

@@ -43,6 +43,7 @@ type LogLine struct {
 	Partition     int
 	Broker        int
 	MayBeGoneFrom int64
+	Detail        string // of a metadata event
 	Reason        string
 	Server        string // of raft: node id and directory id
 
