@@ -61,6 +61,9 @@ func (p *Partition) reportNow() (r metadata.ReplicaReportItem, ok bool) {
 	}
 	if fork := p.log.Fork(); fork != nil {
 		r.CommonEpoch = &fork.CommonEpoch
+		if end := partition.CommonEnd(fork, p.log); end >= p.log.StartOffset() {
+			r.CommonEnd = end
+		}
 	}
 	return p.withoutContradicted(r), true
 }

@@ -9,12 +9,13 @@ import (
 )
 
 // forkedWorld has a partition that needs an unsafe election. Node 1 has the most complete log, from a history that forked after epoch 2.
+// It has that epoch up to offset 15.
 func forkedWorld(t *testing.T, level int32, replicas ...int32) *planWorld {
 	w := newPlanWorldIn(newSessionWorldAt(t, level), metadata.RuleISR, metadata.RecoverWaitAll, replicas...)
 	w.isr(1)
 	w.fence(1)
 	w.comeBack(1)
-	w.reportItem(1, metadata.ReplicaReportItem{LastEpoch: 5, End: 90, HW: 90, CommonEpoch: new(int32(2))})
+	w.reportItem(1, metadata.ReplicaReportItem{LastEpoch: 5, End: 90, HW: 90, CommonEpoch: new(int32(2)), CommonEnd: 15})
 	return w
 }
 
@@ -24,6 +25,7 @@ func TestElectionOfAForkedLogNamesWhatBothHistoriesHave(t *testing.T) {
 		want  int64
 	}{
 		"the other replica has only common records": {metadata.ReplicaReportItem{LastEpoch: 2, End: 12, HW: 10}, 10},
+		"the lost history has cut those":            {metadata.ReplicaReportItem{LastEpoch: 2, End: 30, HW: 30}, 15},
 		"it has led without writing":                {metadata.ReplicaReportItem{LastEpoch: 3, RecordEpoch: new(int32(2)), End: 12, HW: 10}, 10},
 		"it has records from after the fork":        {metadata.ReplicaReportItem{LastEpoch: 3, End: 20, HW: 20}, 0},
 		"it is from the lost history too":           {metadata.ReplicaReportItem{LastEpoch: 2, End: 20, HW: 20, CommonEpoch: new(int32(2))}, 0},

@@ -48,13 +48,16 @@ func (r reports) voteFor(id record.PartitionID, voter, candidate metadata.Replic
 // electionFork returns nil unless a log of a lost history takes part in an election, and another replica may have led beside it.
 //
 // A high watermark of one history says nothing about what the other has committed since the fork. The exception is a replica of the
-// cluster's history that has no records from after the fork: both histories continued at or above its high watermark.
+// cluster's history that has no records from after the fork: that history continued at or above its high watermark. So did the lost one,
+// unless an unsafe election cut it shorter, and then its logs have fewer common records.
 func (r reports) electionFork(p *metadata.Partition, winner int32, current []metadata.ReplicaReport) *metadata.ElectionFork {
 	items := r[p.ID].items
 	var commonEpochs []int32
+	var commonEnds []int64
 	for _, report := range current {
-		if epoch := items[report.Broker.ID].CommonEpoch; epoch != nil {
-			commonEpochs = append(commonEpochs, *epoch)
+		if item := items[report.Broker.ID]; item.CommonEpoch != nil {
+			commonEpochs = append(commonEpochs, *item.CommonEpoch)
+			commonEnds = append(commonEnds, item.CommonEnd)
 		}
 	}
 	if len(commonEpochs) == 0 || len(p.Replicas) == 1 {
@@ -68,6 +71,7 @@ func (r reports) electionFork(p *metadata.Partition, winner int32, current []met
 			fork.KnownCommonBelow = max(fork.KnownCommonBelow, item.HW)
 		}
 	}
+	fork.KnownCommonBelow = min(fork.KnownCommonBelow, slices.Min(commonEnds))
 	return fork
 }
 

@@ -41,6 +41,8 @@ type ReplicaReportItem struct {
 	RecordEpoch *int32 `json:"recordEpoch,omitempty"`
 	// CommonEpoch is set if the log is from a lost history; see ElectionFork. Earlier releases leave it out.
 	CommonEpoch *int32 `json:"commonEpoch,omitempty"`
+	// CommonEnd, with CommonEpoch, is where the log's records up to that epoch end; 0 if it has none left.
+	CommonEnd int64 `json:"commonEnd,omitempty"`
 }
 
 // beginElection deposes the leader. Followers report only after entering the new epoch, so the old leader cannot commit past their

@@ -296,8 +296,12 @@ func evaluateHealth(cluster *Cluster, topics []Topic) *Health {
 		for j := range topics[i].Partitions {
 			p := &topics[i].Partitions[j]
 			for _, m := range p.Info.Missing {
-				missing.addPartition(p, fmt.Sprintf("%s: node %d has committed records from %d to %d that leader %d lacks; acks=all is refused",
-					p, m.Replica, m.From, m.End, p.Leader))
+				leader := fmt.Sprint("leader ", p.Leader)
+				if p.Leader == metadata.NoNode {
+					leader = "the last leader"
+				}
+				missing.addPartition(p, fmt.Sprintf("%s: node %d has committed records from %d to %d that %s lacks; acks=all is refused",
+					p, m.Replica, m.From, m.End, leader))
 			}
 			switch {
 			case !p.Led():

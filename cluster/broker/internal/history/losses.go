@@ -48,7 +48,9 @@ func (h *History) NoteTransactionLoss(id record.PartitionID, from int64, at time
 
 // addLoss records that a partition may have lost records. The caller holds mu.
 func (h *History) addLoss(id lossKey, loss possibleLoss) {
-	if earlier, ok := h.losses[id]; ok && loss.at.Sub(earlier.at) < lossReportPeriod {
+	earlier, known := h.losses[id]
+	mayBeRecent := earlier.at.IsZero() || loss.at.Sub(earlier.at) < lossReportPeriod // a restart must not hide the lower offset
+	if known && mayBeRecent {
 		loss.from = min(loss.from, earlier.from)
 		loss.end = max(loss.end, earlier.end)
 	}

@@ -26,10 +26,14 @@ func TestPossibleLossIsReportedForAnHour(t *testing.T) {
 	require.Empty(t, w.h.RecentLosses(image, now), "replaying an old election must not report it again")
 	elect(5, now)
 	elect(9, now)
-	require.Equal(t, []dialect.PossibleLoss{{Topic: "t", From: 5}}, w.h.RecentLosses(image, now.Add(time.Hour-1)))
+	require.Equal(t, []dialect.PossibleLoss{{Topic: "t", From: 1}}, w.h.RecentLosses(image, now.Add(time.Hour-1)),
+		"the replayed election may have been seconds before the restart")
 	require.Empty(t, w.h.RecentLosses(image, now.Add(time.Hour)))
 
-	later := now.Add(time.Hour)
+	elect(20, now.Add(time.Hour))
+	require.Equal(t, []dialect.PossibleLoss{{Topic: "t", From: 20}}, w.h.RecentLosses(image, now.Add(time.Hour)))
+
+	later := now.Add(2 * time.Hour)
 	w.h.noteLosses(&metadata.Delta{Events: []metadata.Event{
 		{Partition: id, Range: &metadata.LostRange{From: 30, End: 40}}, {Partition: id, Range: &metadata.LostRange{From: 10, End: 20}},
 	}}, later)
