@@ -42,6 +42,10 @@ func (r *rot) Start(ctx context.Context, rng *rand.Rand) ([]int, string, error) 
 	if err != nil {
 		return ids, "", err
 	}
+	// On a busy machine the search can use up the time to start the fault. A node must not be blamed for stopping too slowly then.
+	if deadline, ok := ctx.Deadline(); ok && time.Until(deadline) < restartTime {
+		return ids, "", fmt.Errorf("%w: finding batches to damage has left no time to restart the nodes", ErrCannot)
+	}
 	r.deferStart(ids)
 	state := oneOf(rng, []string{"running", "running", "killed", "stopped"})
 	switch state {
@@ -76,6 +80,9 @@ func (r *rot) reserve(ctx context.Context, rng *rand.Rand) ([]int, error) {
 	}
 	return r.s.reserveAllForDamage(r.kind.Name)
 }
+
+// restartTime is what the fault needs at least for a clean stop and a start.
+const restartTime = 15 * time.Second
 
 // firstWrites is how long the clients of a new cluster get to write something that can be damaged.
 const firstWrites = 3 * time.Second
