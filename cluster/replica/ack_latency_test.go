@@ -123,20 +123,6 @@ func TestMeasuringIsBounded(t *testing.T) {
 	require.Zero(t, before, "allocations for a batch")
 }
 
-// TestRaisesAcksToTopicMinimum is the table of min.acks.
-func TestRaisesAcksToTopicMinimum(t *testing.T) {
-	for _, x := range []struct {
-		asked, least, waits int16
-	}{
-		{0, 0, 0}, {1, 0, 1}, {-1, 0, -1}, {2, 0, 2},
-		{0, 1, 1}, {1, 1, 1}, {2, 1, 2}, {-1, 1, -1},
-		{0, 2, 2}, {1, 2, 2}, {3, 2, 3}, {2, 3, 3}, {-1, 3, -1},
-		{0, -1, -1}, {1, -1, -1}, {3, -1, -1}, {-1, -1, -1},
-	} {
-		require.Equal(t, x.waits, strongerAcks(x.asked, x.least), "acks %d on a topic of at least %d", x.asked, x.least)
-	}
-}
-
 func TestProducerWaitsForTopicMinimumAcks(t *testing.T) {
 	w := newWorld(t, 1, 2, 3)
 	w.createAs(metadata.RuleQuorum, metadata.DurabilityMemory, 2, 1, 2, 3)
@@ -145,13 +131,7 @@ func TestProducerWaitsForTopicMinimumAcks(t *testing.T) {
 	b.round(1)
 	b.round(1)
 	require.True(t, isAnswered(a.produce(1, newBatch(1))))
-	set := func(v string) {
-		r := w.do(&metadata.AlterTopicConfigs{Topics: []metadata.TopicConfigChange{{Topic: w.topic,
-			Set: map[string]string{metadata.SettingMinAcks: v}}}})
-		require.NoError(t, r.Items[0])
-		w.replayAll()
-	}
-	set("all")
+	w.setMinAcks("all")
 	pp := a.produce(1, newBatch(2))
 	require.False(t, isAnswered(pp), "an acks=1 producer waits for the majority")
 	none := a.produce(0, newBatch(3))
@@ -161,13 +141,13 @@ func TestProducerWaitsForTopicMinimumAcks(t *testing.T) {
 	b.round(1)
 	b.round(1)
 	require.NoError(t, mustRespond(t, pp).Err)
-	set("2")
+	w.setMinAcks("2")
 	require.False(t, isAnswered(a.produce(1, newBatch(5))), "two copies")
-	set("0")
+	w.setMinAcks("0")
 	require.True(t, isAnswered(a.produce(1, newBatch(6))))
 
 	// Fewer than can commit are refused before the append, whatever the producer asked for.
-	set("all")
+	w.setMinAcks("all")
 	w.fence(2)
 	w.fence(3)
 	w.replayAll()

@@ -1,30 +1,40 @@
 package replica
 
 import (
+	"sync/atomic"
+
 	"cordwood/fsm/metadata"
 	"cordwood/fsm/partition"
 )
 
-// topicMinAcks returns a topic's min.acks as a Produce acks value.
-func topicMinAcks(t *metadata.Topic) int32 {
-	v, ok := t.Configs[metadata.SettingMinAcks]
-	if !ok {
-		return int32(partition.AcksNone)
-	}
-	n, _ := metadata.ParseAcks(v) // checked when it was set
-	return int32(n)
+// topicAcks is a topic's min.acks. It may be read without the partition's locks.
+type topicAcks struct {
+	value          atomic.Int32 // as a Produce acks value
+	exemptsAcksAll atomic.Bool  // see metadata.Topic.ExemptsAcksAll
 }
 
-// strongerAcks returns the stronger of two acknowledgements. None is the weakest, a higher count is stronger, all is the strongest.
-func strongerAcks(a, b int16) int16 {
-	if a == partition.AcksAll || b == partition.AcksAll {
-		return partition.AcksAll
-	}
-	return max(a, b)
+func (a *topicAcks) set(t *metadata.Topic) {
+	a.value.Store(int32(t.MinAcks()))
+	a.exemptsAcksAll.Store(t.ExemptsAcksAll())
 }
 
-// effectiveAcks returns the stronger of the producer's acks and the topic's min.acks, and whether min.acks raised it.
-func (p *Partition) effectiveAcks(acks int16) (wait int16, raised bool) {
-	wait = strongerAcks(acks, int16(p.minAcks.Load()))
-	return wait, wait != acks
+// applyTo returns what a write waits for whose writer has requested these acks.
+func (a *topicAcks) applyTo(requested partition.Acks) partition.Acks {
+	if requested.Commit && a.exemptsAcksAll.Load() {
+		return requested
+	}
+	return requested.And(partition.AcksOf(int16(a.value.Load())))
+}
+
+// effectiveAcks returns what b waits for, and whether its producer has requested less than min.acks, which acks=all never counts as.
+func (p *Partition) effectiveAcks(b *appendRequest) (acks partition.Acks, raised bool) {
+	requested := partition.AcksOf(b.acks)
+	if b.marker != nil { // it carries no record, and read_committed consumers cannot proceed without it
+		return requested, false
+	}
+	raised = !requested.Commit && p.minAcks.applyTo(requested) != requested
+	if b.Guard != nil { // otherwise a clean election could lose records of a transaction that later commits
+		requested.Commit = true
+	}
+	return p.minAcks.applyTo(requested), raised
 }

@@ -56,10 +56,7 @@ func (m *Manager) append(ctx context.Context, b *appendRequest, now time.Time) {
 // still checked against min.acks. A non-nil result means that a leadership transfer is in progress: nothing was appended; retry when
 // the channel closes.
 func (p *Partition) Append(b *appendRequest, now time.Time) (paused <-chan struct{}) {
-	acks, raised := p.effectiveAcks(b.acks)
-	if b.Guard != nil { // otherwise a clean election could lose records of a transaction that later commits
-		acks = partition.AcksAll
-	}
+	acks, raised := p.effectiveAcks(b)
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
 	leader, epoch, paused := p.admit(b, acks, now)
@@ -96,7 +93,7 @@ func (p *Partition) Append(b *appendRequest, now time.Time) (paused <-chan struc
 		p.raised++
 	}
 	if b.acks == partition.AcksNone {
-		acks = partition.AcksNone // there is no response to delay
+		acks = partition.Acks{} // there is no response to delay
 	}
 	p.appended(b, info, acks, now)
 	return nil
@@ -104,7 +101,7 @@ func (p *Partition) Append(b *appendRequest, now time.Time) (paused <-chan struc
 
 // admit returns the leader state in which b may be appended, and its epoch. Without one b was rejected, or has to wait until paused is
 // closed. The caller holds writeMu.
-func (p *Partition) admit(b *appendRequest, acks int16, now time.Time) (l *partition.Leader, epoch int32, paused <-chan struct{}) {
+func (p *Partition) admit(b *appendRequest, acks partition.Acks, now time.Time) (l *partition.Leader, epoch int32, paused <-chan struct{}) {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	l, err := p.leads(b.epoch)
@@ -144,19 +141,19 @@ func isProducerStateError(err error) bool {
 }
 
 // appended updates the leader state after an append and registers the acknowledgement. The caller holds mu and leads.
-func (p *Partition) appended(b *appendRequest, info logstore.AppendInfo, acks int16, now time.Time) {
+func (p *Partition) appended(b *appendRequest, info logstore.AppendInfo, acks partition.Acks, now time.Time) {
 	a := b.ack.result()
 	a.BaseOffset, a.AppendTime, a.LogStart = info.Base, info.AppendTime, p.logStart()
 	e := p.leader.OnAppend(p.log, now)
 	if internal := b.ack.internal; internal != nil { // apply completes it in offset order
 		internal.p = p
 		p.internalPending++
-		p.waits.Add(info.Last, acks, b.ack)
-	} else if acked, err := p.leader.Acked(acks, info.Last, p.log); acked {
+		p.waits.PushInOrder(info.Last, acks, b.ack)
+	} else if acked, err := p.leader.Acknowledged(acks, info.Last, p.log); acked {
 		b.ack.done(err)
 	} else {
 		b.ack.p = p
-		p.waits.Add(info.Last, acks, b.ack)
+		p.waits.Push(info.Last, acks, b.ack)
 	}
 	p.apply(e)
 	if info.Duplicate {

@@ -146,12 +146,12 @@ func (m *Manager) reconfigure(id record.TopicID, image *metadata.Image) {
 	if t == nil {
 		return
 	}
-	cfg, minAcks, throttled := m.topicConfig(t), topicMinAcks(t), m.throttled(t)
+	cfg, throttled := m.topicConfig(t), m.throttled(t)
 	for _, rec := range t.Partitions {
 		if p := m.find(rec.ID); p != nil {
 			cfg.Disk, cfg.ImportedBelow, cfg.Tiered = fromDisk(rec), rec.ImportedBelow(), image.RemoteLog(rec.ID) != nil
 			p.log.SetConfig(cfg)
-			p.minAcks.Store(minAcks)
+			p.minAcks.set(t)
 			p.throttle(throttled)
 		}
 	}
@@ -272,7 +272,7 @@ func (m *Manager) config(t *metadata.Topic, rec *metadata.Partition) logstore.Lo
 func (m *Manager) addPartition(t *metadata.Topic, id record.PartitionID, log *logstore.Log) *Partition {
 	p := newPartition(m, id, t.Name, m.opt.NodeID, m.brokerEpoch(), log, partition.Options{LagMax: m.opt.LagMax, Retry: proposeRetry},
 		m.opt.Logger)
-	p.minAcks.Store(topicMinAcks(t))
+	p.minAcks.set(t)
 	p.throttle(m.throttled(t))
 	m.mu.Lock()
 	m.parts[id], p.counters = p, m.topics.addReplica(t.Name)

@@ -18,10 +18,10 @@ var ErrTooManyAppends = errors.New("too many uncommitted appends to this partiti
 // that state; this node must still lead in it. Append returns when the log holds the batch, whose base offset and leader epoch it has
 // set. It waits only while a leadership transfer pauses the partition, until ctx ends.
 //
-// committed is called once when the append has ended: with nil when the high watermark has passed it, or with partition.ErrNotLeader
-// when this node's leadership ended before. Then only the log of the next leader determines whether the batch survives. There is no
-// timeout: a batch that too few replicas hold now may be committed later. Calls for one partition come in the order of their offsets,
-// from the goroutine that callbacks describes.
+// committed is called once when the append has ended: with nil when the high watermark has passed it and it has the copies that the
+// topic's min.acks names, or with partition.ErrNotLeader when this node's leadership ended before. Then only the log of the next leader
+// determines whether the batch survives. There is no timeout: a batch that too few replicas hold now may be committed later. Calls for
+// one partition come in the order of their offsets, from the goroutine that callbacks describes.
 //
 // After an error committed is not called. The batch was not written, but with ErrNotLeader it may have been. Errors: ErrTooManyAppends,
 // partition.ErrFencedLeaderEpoch, ErrUnknownLeaderEpoch, ErrNotLeader, ErrUnknownPartition, ErrNotEnoughReplicas, and those of
@@ -56,7 +56,8 @@ func (m *Manager) MayAppend(id record.PartitionID, epoch int32) error {
 	if _, err := p.leads(max(epoch, 0)); err != nil {
 		return err
 	}
-	if err := p.mayAppend(partition.AcksAll, true, p.node.now()); err != nil {
+	acks := p.minAcks.applyTo(partition.AcksOf(partition.AcksAll))
+	if err := p.mayAppend(acks, true, p.node.now()); err != nil {
 		return err
 	}
 	if p.internalPending >= maxInternalAppends {

@@ -92,12 +92,11 @@ func (p *Partition) isolated() bool {
 
 // mayAppend returns the reason why the leader must not append a batch. A coordinator never gets ErrNotLeader from an isolated leader:
 // it would discard its state, which it cannot load again while the log is uncommitted. The caller holds mu and leads.
-func (p *Partition) mayAppend(acks int16, coordinator bool, now time.Time) error {
-	leaderAcksOnly := acks == partition.AcksNone || acks == 1
+func (p *Partition) mayAppend(acks partition.Acks, coordinator bool, now time.Time) error {
 	switch {
-	case !p.isolated() || leaderAcksOnly && p.acceptsIsolatedWrites():
+	case !p.isolated() || acks.LeaderOnly() && p.acceptsIsolatedWrites():
 		p.refreshLastFetch(p.leader)
-		err := p.leader.MayAppend(acks, p.node.brokers(), now)
+		err := p.leader.Admit(acks, p.node.brokers(), now)
 		if err != nil {
 			p.apply(p.leader.OnRejected(p.node.brokers(), p.log, now))
 		}

@@ -98,7 +98,7 @@ type Partition struct {
 
 	counters *topicCounters // shared with the topic's other replicas on this node
 
-	minAcks atomic.Int32  // the topic's min.acks
+	minAcks topicAcks     // the topic's min.acks
 	version atomic.Uint64 // incremented by notifyReaders, so that a woken fetch reads only the partitions that changed
 
 	// The topic's settings throttle this replica while it leads, or while it follows.

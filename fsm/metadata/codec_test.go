@@ -222,7 +222,7 @@ func samples(level int32) []Command {
 		}, operationSamples()...)
 	case ImportLevel:
 		return append(importSamples(), mirrorSamples()...)
-	case ShareGroupsLevel:
+	case ShareGroupsLevel, AcksLevel:
 		return nil
 	case RolesLevel:
 		return []Command{&RegisterBroker{Broker: Broker{ID: 2, Incarnation: "i", DirectoryID: "d", Roles: ControllerOnly}, ProducerIDFloor: 7}}

@@ -56,6 +56,9 @@ const RolesLevel int32 = 16
 // ForkLevel makes an unsafe election account for logs of a lost history.
 const ForkLevel int32 = 17
 
+// AcksLevel makes acks=all wait for a numeric min.acks too, on topics that are created, or whose min.acks is set, from then on.
+const AcksLevel int32 = 18
+
 // NeedsLevel is the lowest finalised metadata level at which a command may be proposed: a node of a lower one could not apply it.
 func NeedsLevel(cmd Command) int32 {
 	need := MinLevel

@@ -131,8 +131,8 @@ var settingTable = []Setting{
 		Honoured: true, allowed: []string{"CreateTime", "LogAppendTime"},
 		Doc: "Source of record timestamps: the producer (CreateTime) or the leader (LogAppendTime)."},
 	{Name: SettingMinAcks, Type: TypeString, Default: "0", Honoured: true, aliases: map[string]string{"-1": MinAcksAll}, check: acksCount,
-		Doc: "Minimum acks for the topic: 0, 1, a number of replicas, or all. The leader waits for the stronger of this and the producer's " +
-			"acks."},
+		Doc: "Minimum acks for the topic: 0, 1, a number of replicas, or all. An acknowledgement satisfies both this and the " +
+			"producer's acks."},
 	{Name: SettingMinDirtyRatio, Type: TypeDouble, Default: "0.5", Broker: "log.cleaner.min.cleanable.ratio",
 		Honoured: true, min: 0, max: 1,
 		Doc: "Fraction of a log that must be uncompacted before the cleaner compacts it."},

@@ -40,7 +40,7 @@ func (s *State) createTopic(n NewTopic) error {
 	if err := s.head.CheckTiering(n.Name, nil, n.Configs); err != nil {
 		return err
 	}
-	t := &Topic{ID: n.ID, Name: n.Name, Configs: maps.Clone(n.Configs)}
+	t := &Topic{ID: n.ID, Name: n.Name, Configs: maps.Clone(n.Configs), StrictAcks: s.head.level >= AcksLevel}
 	if n.Import != nil {
 		if err := s.beginImport(t, &template, *n.Import); err != nil {
 			return err

@@ -11,7 +11,7 @@ const NoNode int32 = -1
 // finalised one. No command above the finalised metadata level is proposed.
 const (
 	MinLevel    int32 = 1
-	LatestLevel int32 = ForkLevel
+	LatestLevel int32 = AcksLevel
 )
 
 // CommitRule decides when a record is committed and which replica may be elected (docs: the table of commit.rule).
@@ -182,4 +182,6 @@ type Topic struct {
 	Partitions []*Partition      `json:"partitions"`        // index = partition number
 	Import     *Import           `json:"import,omitempty"`  // nil unless an import created it
 	Tier       *Tier             `json:"tier,omitempty"`    // nil unless it is tiered
+	// StrictAcks means that a numeric min.acks applies to acks=all too: the topic was created, or its min.acks set, at AcksLevel or later.
+	StrictAcks bool `json:"strictAcks,omitempty"`
 }

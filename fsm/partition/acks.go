@@ -1,26 +1,44 @@
 package partition
 
 import (
+	"slices"
 	"time"
 
 	"cordwood/fsm/metadata"
 )
 
-// replicasHolding counts the replicas, including the leader, whose match offset is above last.
-func (l *Leader) replicasHolding(last int64, f Facts) int {
-	n := 0
-	for _, id := range l.rec.Replicas {
-		if l.positionOf(id, f) > last {
-			n++
-		}
-	}
-	return n
+// Acks is what a write waits for. The two parts are independent: a commit may take fewer copies than a count names, and a count may be
+// reached by replicas that no election would choose. The zero value waits for nothing, as acks=0 does.
+type Acks struct {
+	Copies int16 // replicas that must hold the write, including the leader
+	Commit bool  // the write must be committed by the partition's commit rule
 }
 
-// MayAppend returns ErrInvalidAcks or ErrNotEnoughReplicas if a produce with these acks must not be appended. acks includes
-// the topic's minimum. If the live replicas cannot commit the batch, it is rejected at once.
+// AcksOf converts the acks of a Produce request, or a topic's min.acks.
+func AcksOf(acks int16) Acks {
+	if acks == AcksAll {
+		return Acks{Copies: 1, Commit: true}
+	}
+	return Acks{Copies: acks}
+}
+
+// And returns the weakest Acks that satisfies both a and b.
+func (a Acks) And(b Acks) Acks {
+	return Acks{Copies: max(a.Copies, b.Copies), Commit: a.Commit || b.Commit}
+}
+
+// LeaderOnly reports whether the leader's own append satisfies a.
+func (a Acks) LeaderOnly() bool { return a.Copies <= 1 && !a.Commit }
+
+// MayAppend is Admit for the acks of a Produce request alone.
 func (l *Leader) MayAppend(acks int16, brokers Brokers, now time.Time) error {
-	if acks < AcksAll || int(acks) > len(l.rec.Replicas) {
+	return l.Admit(AcksOf(acks), brokers, now)
+}
+
+// Admit returns ErrInvalidAcks, ErrRecordsMissing or ErrNotEnoughReplicas if a write must not be appended. A write that the live
+// replicas cannot acknowledge is rejected here, because each retry of an appended one would be another record for consumers.
+func (l *Leader) Admit(acks Acks, brokers Brokers, now time.Time) error {
+	if acks.Copies < 0 || int(acks.Copies) > len(l.rec.Replicas) {
 		return ErrInvalidAcks
 	}
 	if l.needsCommit(acks) {
@@ -30,10 +48,12 @@ func (l *Leader) MayAppend(acks int16, brokers Brokers, now time.Time) error {
 		if l.underMinISR() {
 			return ErrNotEnoughReplicas
 		}
-		enough := reachable(l.rec.Replicas, l.rec.MinISR, brokers) && reachable(l.rec.NewReplicas, l.rec.MinISR, brokers)
-		if l.rec.Rule != metadata.RuleISR && !enough {
+		if l.rec.Rule != metadata.RuleISR && !l.quorumCanCopy(brokers, now) {
 			return ErrNotEnoughReplicas
 		}
+	}
+	if acks.Copies > 1 && l.countCanCopy(l.rec.Replicas, brokers, now) < int(acks.Copies) {
+		return ErrNotEnoughReplicas
 	}
 	if !l.hasRecentFetches(now) {
 		return ErrNotEnoughReplicas
@@ -46,37 +66,82 @@ func (l *Leader) underMinISR() bool {
 	return l.rec.Rule != metadata.RuleQuorum && len(l.rec.ISR) < int(l.rec.MinISR)
 }
 
-// reachable reports whether a set has as many unfenced replicas as a commit needs; an empty set needs none.
-func reachable(set []int32, minISR int32, brokers Brokers) bool {
-	alive := 0
-	for _, id := range set {
-		if brokers.Broker(id).Alive() {
-			alive++
+// quorumCanCopy reports whether a write quorum can copy a new batch; during joint consensus, of both replica sets.
+func (l *Leader) quorumCanCopy(brokers Brokers, now time.Time) bool {
+	for _, set := range [...][]int32{l.rec.Replicas, l.rec.NewReplicas} {
+		if len(set) > 0 && l.countCanCopy(set, brokers, now) < metadata.WriteQuorum(len(set), l.rec.MinISR) {
+			return false
 		}
 	}
-	return len(set) == 0 || alive >= metadata.WriteQuorum(len(set), minISR)
+	return true
 }
 
-// needsCommit reports whether acks requires a commit: acks=all, or a replica count of at least the write quorum.
-func (l *Leader) needsCommit(acks int16) bool {
-	if acks == AcksAll {
+func (l *Leader) countCanCopy(set []int32, brokers Brokers, now time.Time) int {
+	n := 0
+	for _, id := range set {
+		if l.canCopy(id, brokers, now) {
+			n++
+		}
+	}
+	return n
+}
+
+// canCopy reports whether a replica can be expected to hold a batch soon after it is appended. It applies the criteria of ISR membership
+// to what the leader sees itself, because the ISR changes only through the controller, which the quorum rule does not wait for.
+func (l *Leader) canCopy(id int32, brokers Brokers, now time.Time) bool {
+	m := l.member(id)
+	if m == nil || !brokers.Broker(id).Alive() {
+		return false
+	}
+	if id == l.me {
 		return true
 	}
-	return acks > 1 && int(acks) >= metadata.WriteQuorum(len(l.rec.Replicas), l.rec.MinISR)
+	behind := m.off < l.lastEnd
+	quarantined := slices.ContainsFunc(l.rec.Missing, func(r metadata.Missing) bool { return r.Replica == id })
+	switch {
+	case quarantined, behind && m.diskFull:
+		return false
+	case now.Sub(l.since) <= l.opt.LagMax: // too early in this epoch to call it silent or lagging
+		return true
+	}
+	silent := now.Sub(m.lastFetch) > l.opt.LagMax
+	lagging := behind && now.Sub(m.lastCaughtUp) > l.opt.LagMax
+	return !silent && !lagging
 }
 
-// Acked reports whether a batch is acknowledged for these acks; last is the offset of its last record. The error is
-// ErrNotEnoughReplicasAppend if the batch is committed but the ISR has fallen below the minimum.
+// needsCommit reports whether a write waits for its commit: acks demands that, or a count of at least the write quorum.
+func (l *Leader) needsCommit(acks Acks) bool {
+	return acks.Commit || acks.Copies > 1 && int(acks.Copies) >= metadata.WriteQuorum(len(l.rec.Replicas), l.rec.MinISR)
+}
+
+// Acked is Acknowledged for the acks of a Produce request alone.
 func (l *Leader) Acked(acks int16, last int64, f Facts) (bool, error) {
+	return l.Acknowledged(AcksOf(acks), last, f)
+}
+
+// Acknowledged reports whether a batch has what it waits for; last is the offset of its last record. It is the one place where writes
+// become acknowledged. The error is ErrNotEnoughReplicasAppend if the batch is committed but the ISR has fallen below the minimum.
+func (l *Leader) Acknowledged(acks Acks, last int64, f Facts) (bool, error) {
+	commit := l.needsCommit(acks)
 	switch {
-	case acks == AcksNone || acks == 1:
-		return true, nil
-	case l.needsCommit(acks) && l.hw <= last:
+	case commit && l.hw <= last:
 		return false, nil
-	case acks != AcksAll && l.replicasHolding(last, f) < int(acks):
+	case acks.Copies > 1 && l.replicasHolding(last, f) < int(acks.Copies):
 		return false, nil
-	case l.needsCommit(acks) && l.underMinISR():
+	case commit && l.underMinISR():
 		return true, ErrNotEnoughReplicasAppend
 	}
 	return true, nil
+}
+
+// replicasHolding counts the replicas, including the leader, whose match offset is above last. A replica that a reassignment adds counts
+// only once that has completed, because cancelling the reassignment deletes its copy.
+func (l *Leader) replicasHolding(last int64, f Facts) int {
+	n := 0
+	for _, id := range l.rec.Replicas {
+		if l.positionOf(id, f) > last {
+			n++
+		}
+	}
+	return n
 }

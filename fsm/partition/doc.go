@@ -5,7 +5,7 @@
 //
 // The leader of an epoch is a Leader, made by NewLeader. A record takes this path:
 //
-//   - Leader.MayAppend accepts or rejects the produce, by its acks and the partition's settings.
+//   - Leader.Admit accepts or rejects the produce, by its acks and the partition's settings.
 //   - The caller appends the batch to its log and calls Leader.OnAppend.
 //   - Followers fetch the batch. The next fetch offset becomes the follower's position (Raft's match index) in Leader.OnFetch.
 //     Leader.OnAck updates it between fetches, after an fsync.

@@ -44,13 +44,13 @@ func (l *Leader) fetchedWithin(period time.Duration, need int, now time.Time) bo
 	return need <= 0
 }
 
-// RejectsAllWrites reports whether MayAppend rejects even acks=1, because too few followers have fetched within LagMax.
+// RejectsAllWrites reports whether Admit rejects even acks=1, because too few followers have fetched within LagMax.
 func (l *Leader) RejectsAllWrites(now time.Time) bool { return !l.hasRecentFetches(now) }
 
-// OnRejected must be called after MayAppend has rejected a batch. It removes the followers that have not fetched within LagMax from the
+// OnRejected must be called after Admit has rejected a batch. It removes the followers that have not fetched within LagMax from the
 // ISR. In an idle partition they are not behind, and never will be while every write is rejected for their absence.
 func (l *Leader) OnRejected(brokers Brokers, f Facts, now time.Time) Effects {
-	if l.hasRecentFetches(now) {
+	if now.Sub(l.since) <= l.opt.LagMax {
 		return Effects{}
 	}
 	for i := range l.match {

@@ -113,14 +113,14 @@ func (l *Leader) Awaited(rule metadata.CommitRule, offset int64, f Facts) []int3
 	return slices.DeleteFunc(l.MaximalISR(), holds)
 }
 
-// WouldAccept reports whether MayAppend would find enough replicas for acks=all under RuleQuorum or RuleISR, regardless of the
+// WouldAccept reports whether Admit would find enough replicas for a commit under RuleQuorum or RuleISR, regardless of the
 // configured rule.
 func (l *Leader) WouldAccept(rule metadata.CommitRule, brokers Brokers, now time.Time) bool {
 	needed := int(l.rec.MinISR)
 	enough := len(l.rec.ISR) >= needed
 	if rule == metadata.RuleQuorum {
 		needed = metadata.WriteQuorum(len(l.rec.Replicas), l.rec.MinISR)
-		enough = reachable(l.rec.Replicas, l.rec.MinISR, brokers) && reachable(l.rec.NewReplicas, l.rec.MinISR, brokers)
+		enough = l.quorumCanCopy(brokers, now)
 	}
 	return enough && l.fetchedWithin(l.opt.LagMax, needed-1, now)
 }

@@ -9,21 +9,35 @@ type Waits[T comparable] struct {
 }
 
 type wait[T comparable] struct {
-	last   int64 // offset of the batch's last record
-	acks   int16 // AcksAll or a replica count
-	waiter T
+	last    int64 // offset of the batch's last record
+	acks    Acks
+	inOrder bool // see PushInOrder
+	waiter  T
 }
 
 // Len is the number of pending acknowledgements.
 func (w *Waits[T]) Len() int { return len(w.list) }
 
-// Add queues an acknowledgement. Only a duplicate batch arrives out of offset order.
-func (w *Waits[T]) Add(last int64, acks int16, waiter T) {
+// Add is Push for the acks of a Produce request alone.
+func (w *Waits[T]) Add(last int64, acks int16, waiter T) { w.Push(last, AcksOf(acks), waiter) }
+
+// Push queues an acknowledgement.
+func (w *Waits[T]) Push(last int64, acks Acks, waiter T) {
+	w.insert(wait[T]{last: last, acks: acks, waiter: waiter})
+}
+
+// PushInOrder queues an acknowledgement that also waits for the earlier ones queued this way, which may need more copies.
+func (w *Waits[T]) PushInOrder(last int64, acks Acks, waiter T) {
+	w.insert(wait[T]{last: last, acks: acks, inOrder: true, waiter: waiter})
+}
+
+// insert searches from the end: only a duplicate batch arrives out of offset order.
+func (w *Waits[T]) insert(x wait[T]) {
 	i := len(w.list)
-	for i > 0 && w.list[i-1].last > last {
+	for i > 0 && w.list[i-1].last > x.last {
 		i--
 	}
-	w.list = slices.Insert(w.list, i, wait[T]{last, acks, waiter})
+	w.list = slices.Insert(w.list, i, x)
 }
 
 // Remove drops the acknowledgement of a waiter that timed out. It reports whether it was still pending.
@@ -47,24 +61,19 @@ func (w *Waits[T]) Take(f func(waiter T) bool) (taken []T) {
 	return taken
 }
 
-// Complete calls done for each acknowledged batch, in offset order. After the first uncommitted acks=all batch it skips the later ones.
+// Complete calls done for each acknowledged batch, in offset order.
 func (w *Waits[T]) Complete(l *Leader, f Facts, done func(waiter T, err error)) {
-	kept, open := 0, false
-	for i := range w.list {
-		x := w.list[i]
-		if open && x.acks == AcksAll {
-			w.list[kept] = x
-			kept++
+	kept := 0
+	blocked := false // an earlier inOrder wait is pending
+	for _, x := range w.list {
+		acked, err := l.Acknowledged(x.acks, x.last, f)
+		if acked && !(x.inOrder && blocked) {
+			done(x.waiter, err)
 			continue
 		}
-		ok, err := l.Acked(x.acks, x.last, f)
-		if !ok {
-			open = open || x.acks == AcksAll
-			w.list[kept] = x
-			kept++
-			continue
-		}
-		done(x.waiter, err)
+		blocked = blocked || x.inOrder
+		w.list[kept] = x
+		kept++
 	}
 	clear(w.list[kept:])
 	w.list = w.list[:kept]

@@ -65,8 +65,8 @@ var Checks = []Mutant{
 		{partition, `EpochBefore(c, f) != l.rec.LeaderEpoch`, `false`},
 	}},
 	{"dupEarly", "a repeated record is acknowledged before the first copy of it is committed", []Edit{
-		{replica, `err := p.leader.Acked(acks, info.Last, p.log); acked`,
-			`err := p.leader.Acked(acks, info.Last, p.log); acked || info.Duplicate`},
+		{replica, `err := p.leader.Acknowledged(acks, info.Last, p.log); acked`,
+			`err := p.leader.Acknowledged(acks, info.Last, p.log); acked || info.Duplicate`},
 	}},
 	{"serveUnflushed", "consumers read records that are not committed", []Edit{
 		{replica, `if q.FetchOffset >= bound ||`, `bound = p.log.EndOffset(); if q.FetchOffset >= bound ||`},
@@ -301,7 +301,7 @@ func (l *Leader) Refused(err error) {
 // Faults are for whole clusters: clients see what they break. The simulation is not measured by them.
 var Faults = []Mutant{
 	{"ackEarly", "the leader acknowledges acks=all alone", []Edit{
-		{partition, `acks == AcksNone || acks == 1`, `true`},
+		{partition, `commit := l.needsCommit(acks)`, `commit := false`},
 	}},
 	{"countsSent", "a record counts as copied once it can be sent", []Edit{
 		{partition, `m.off >= l.lastEnd { m.lastCaughtUp = now }`, `m.off >= l.lastEnd { m.lastCaughtUp = now }

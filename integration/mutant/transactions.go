@@ -47,7 +47,7 @@ var Transactions = []Mutant{
 		{replica, `t.MarkerEnd > g.LogEnd`, `false`},
 	}},
 	{"txnAcksOne", "a transactional batch is acknowledged before it is committed", []Edit{
-		{replica, `if b.Guard != nil { acks = partition.AcksAll }`, ``},
+		{replica, `if b.Guard != nil { requested.Commit = true }`, ``},
 	}},
 	{"txnDelayedMarker", "a duplicate marker ends the next transaction", []Edit{
 		{replica, `m.Sequence <= t.MarkerSequence`, `false`},

@@ -280,6 +280,7 @@ func (h *Handlers) planAlteration(img *metadata.Image, a *alteration) (metadata.
 		return change, err
 	}
 	h.restoreInitialConfigs(dynamic, t, &change)
+	a.keepRestatedMinAcks(img, t, &change)
 	if err := h.checkConfigConsistency(dynamic, metadata.Altered(t.Configs, change.Set, change.Remove)); err != nil {
 		return change, err
 	}

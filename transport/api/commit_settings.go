@@ -5,6 +5,7 @@ import (
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/fsm/metadata"
 )
@@ -186,4 +187,17 @@ func shownReplicas(p *metadata.Partition) []int32 {
 		}
 	}
 	return l
+}
+
+// keepRestatedMinAcks keeps an unchanged min.acks in the change if setting it again ends the topic's exemption of acks=all. A request that
+// replaces all configs restates min.acks only so as not to delete it, and leaves the exemption.
+func (a *alteration) keepRestatedMinAcks(img *metadata.Image, t *metadata.Topic, change *metadata.TopicConfigChange) {
+	if a.replace || img.Level() < metadata.AcksLevel || !t.ExemptsAcksAll() {
+		return
+	}
+	for _, e := range a.edits {
+		if e.name == metadata.SettingMinAcks && e.op == kmsg.IncrementalAlterConfigOpSet {
+			change.Set[e.name] = *e.value
+		}
+	}
 }

@@ -166,3 +166,22 @@ func TestRejectsSettingsAboveTheMetadataLevel(t *testing.T) {
 	require.EqualValues(t, 95, altered(w, "plain", false, to(durability, "disk")).ErrorCode)
 	require.Zero(t, altered(w, "plain", false, to(durability, "memory")).ErrorCode)
 }
+
+func TestOnlySettingMinAcksAgainEndsTheExemptionOfAcksAll(t *testing.T) {
+	w := apitest.NewAt(t, metadata.AcksLevel-1, 1, 2, 3)
+	exempt := func() bool { return w.Image().Topic("t").ExemptsAcksAll() }
+	require.Zero(t, created(t, w, "t", 1, 3, minAcks, "3").ErrorCode)
+	require.Zero(t, altered(w, "t", false, to(minAcks, "3")).ErrorCode)
+	require.True(t, exempt(), "below the level")
+
+	_, err := w.Propose(t.Context(), &metadata.SetLevel{Level: metadata.AcksLevel})
+	require.NoError(t, err)
+	replace := kmsg.NewPtrAlterConfigsRequest()
+	replace.Resources = []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t",
+		Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: minAcks, Value: ptr("3")}, {Name: "retention.ms", Value: ptr("5")}}}}
+	require.Zero(t, w.Call(1, replace).(*kmsg.AlterConfigsResponse).Resources[0].ErrorCode)
+	require.True(t, exempt(), "AlterConfigs must list the configs that it keeps")
+
+	require.Zero(t, altered(w, "t", false, to(minAcks, "3")).ErrorCode)
+	require.False(t, exempt())
+}
