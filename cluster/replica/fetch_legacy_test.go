@@ -15,7 +15,12 @@ func TestLegacyFetchOfALogThatEndsInAnEpochMarker(t *testing.T) {
 	c.create(1, []int32{1})
 	c.write(0, 1, partition.AcksAll)
 	m, id := c.nodes[1].m, record.PartitionID{Topic: c.topic}
-	require.NoError(t, m.find(id).appendEpochMarker(time.Now()))
+	p := m.find(id)
+	_, err := p.log.AppendMarker(p.log.LastEpoch())
+	require.NoError(t, err)
+	p.mu.Lock()
+	p.apply(p.leader.OnMarker(m.brokers(), p.log, time.Now()))
+	p.mu.Unlock()
 	type consumerRead struct {
 		result partition.FetchResult
 		bytes  int64

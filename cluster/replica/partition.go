@@ -129,7 +129,7 @@ type Partition struct {
 	raised             int64               // batches whose acks were raised by min.acks
 	transfer           *transfer           // not nil while appends wait; only while leading
 	reportPending      bool                // report once the log is on disk
-	markerPending      bool                // a change of the commit rule waits for an epoch marker
+	markerPending      bool                // the leader has requested an epoch marker
 	applyPending       bool                // rec was only partly applied and must be retried
 	restart            *restartPoint       // not nil while it waits to restart at the remote end
 	fetch              fetchState
@@ -189,7 +189,7 @@ func (p *Partition) apply(e partition.Effects) {
 		p.node.finish(*e.Finish)
 	}
 	if e.Marker {
-		p.markerPending = true // appendEpochMarker needs writeMu
+		p.markerPending = true // appendPendingMarker needs writeMu
 	}
 	if e.Flush {
 		p.node.flush(p)

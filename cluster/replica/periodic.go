@@ -62,6 +62,18 @@ func (d *periodicTasks) scheduleRetry(id record.PartitionID, err error, now time
 	d.retries[id] = retry{now.Add(backoff), backoff}
 }
 
+// scheduleReconcile schedules a reconcile, unless one is waiting for its backoff.
+func (d *periodicTasks) scheduleReconcile(id record.PartitionID) {
+	d.mu.Lock()
+	defer d.mu.Unlock()
+	if d.retries == nil {
+		d.retries = make(map[record.PartitionID]retry)
+	}
+	if _, waiting := d.retries[id]; !waiting {
+		d.retries[id] = retry{}
+	}
+}
+
 // retryNow ends the backoff of a partition.
 func (d *periodicTasks) retryNow(id record.PartitionID) {
 	d.mu.Lock()
@@ -151,6 +163,9 @@ func (m *Manager) tick() {
 	for _, p := range todo {
 		if m.alter.backlogged(p.id) || p.Tick() {
 			again = append(again, p)
+		}
+		if p.isMarkerPending() {
+			m.periodic.scheduleReconcile(p.id) // which appends it, and retries on a full disk
 		}
 	}
 	m.periodic.mu.Lock()

@@ -166,9 +166,8 @@ func TestReportWaitsForDisk(t *testing.T) {
 	require.True(t, ok, why)
 	require.EqualValues(t, 2, w.head().Leader, "the most complete log")
 	b.replay(100)
-	require.EqualValues(t, 2, b.part().log.EndOffset(), "an epoch above the high watermark begins with a marker")
 	_, ls := lines(t, b.part().log)
-	require.Equal(t, []int{1, marker}, names(ls))
+	require.Equal(t, []int{1}, names(ls), "a record of the previous epoch needs no epoch marker")
 }
 
 // TestReportNamesItsEpoch: a flush that ends after the next epoch began reports for that one, and none for a

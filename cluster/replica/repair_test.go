@@ -57,8 +57,8 @@ func TestRetriesCreationOfReplica(t *testing.T) {
 	}
 }
 
-// TestRetriesLeadershipAfterFullDisk: it leads only with its marker in the log.
-func TestRetriesLeadershipAfterFullDisk(t *testing.T) {
+// TestRetriesEpochMarkerAfterFullDisk: the inherited record is two epochs old and a replica is fenced, so only a marker commits it.
+func TestRetriesEpochMarkerAfterFullDisk(t *testing.T) {
 	w := newWorld(t, 1, 2, 3)
 	w.createAs(metadata.RuleQuorum, metadata.DurabilityMemory, 2, 1, 2, 3)
 	w.replayAll()
@@ -67,6 +67,8 @@ func TestRetriesLeadershipAfterFullDisk(t *testing.T) {
 	b.round(1) // it has the record and does not know that a majority does
 	require.EqualValues(t, 1, b.part().log.EndOffset())
 	w.fence(1)
+	nextEpoch := metadata.ElectionStart{Partition: w.head().ID, LeaderEpoch: w.head().LeaderEpoch, Leader: metadata.NoNode}
+	require.NoError(t, w.do(&metadata.BeginElection{Elections: []metadata.ElectionStart{nextEpoch}}).Items[0])
 	b.replay(100)
 	c.replay(100)
 	ok, why := w.electReported()
@@ -74,13 +76,14 @@ func TestRetriesLeadershipAfterFullDisk(t *testing.T) {
 	require.EqualValues(t, 2, w.head().Leader)
 	b.rule(t, vfs.Rule{Op: vfs.OpWrite, Path: "*.log", Error: "ENOSPC"})
 	require.ErrorIs(t, b.apply(), record.ErrDirFull)
-	require.Zero(t, b.m.Leading())
-	require.ErrorIs(t, mustRespond(t, b.produce(1, newBatch(2))).Err, partition.ErrNotLeader)
+	c.replay(100)
+	for range 3 {
+		c.round(2)
+	}
+	require.Zero(t, b.part().log.HighWatermark())
 	require.NoError(t, b.fault.SetRules())
 	b.settle()
-	require.Equal(t, 1, b.m.Leading())
 	_, ls := lines(t, b.part().log)
-	require.Equal(t, []int{1, marker}, names(ls))
 	require.Equal(t, []line{{ls[0].epoch, 1}, {w.head().LeaderEpoch, marker}}, ls)
 }
 

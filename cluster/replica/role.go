@@ -9,6 +9,7 @@ import (
 	"cordwood/configs/logmsg"
 	"cordwood/fsm/metadata"
 	"cordwood/fsm/partition"
+	"cordwood/logstore/record"
 )
 
 // View applies the partition's latest metadata record (nil if it was deleted) and changes role accordingly. removed reports that this
@@ -38,13 +39,25 @@ func (p *Partition) View(rec *metadata.Partition) (removed bool, err error) {
 	}
 	p.mu.Unlock()
 
-	// This node led an epoch without writing. Drop that epoch, or the next leader's records would look like a
-	// divergence.
-	unusedEpoch := t.Role == partition.RoleFollow && p.log.LastEpoch() != partition.EpochBefore(p.log.EndOffset(), p.log)
-	if !t.NewEpoch && !t.Loss && !t.StartLeading && !unusedEpoch && t.Role != partition.RoleRemoved {
+	if !t.NewEpoch && !t.Loss && !t.StartLeading && !p.hasUnusedEpoch(t.Role) && t.Role != partition.RoleRemoved {
 		return false, p.updateInEpoch(old, rec, t.Role, now)
 	}
 
+	removed, err = p.changeRole(rec, t, now)
+	if err != nil || !t.StartLeading {
+		return removed, err
+	}
+	return false, p.appendPendingMarker(now)
+}
+
+// hasUnusedEpoch reports whether this node led an epoch without writing, and now follows. It must drop that epoch, or the next leader's
+// records would look like a divergence.
+func (p *Partition) hasUnusedEpoch(role partition.Role) bool {
+	return role == partition.RoleFollow && p.log.LastEpoch() != partition.EpochBefore(p.log.EndOffset(), p.log)
+}
+
+// changeRole carries out a transition that changes the log or the role.
+func (p *Partition) changeRole(rec *metadata.Partition, t partition.Transition, now time.Time) (removed bool, err error) {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
 	if t.Loss && t.Role != partition.RoleRemoved {
@@ -60,14 +73,15 @@ func (p *Partition) View(rec *metadata.Partition) (removed bool, err error) {
 				"highWatermark", t.LossHW)
 		}
 	}
+	fork := p.log.Fork() // prepareLogToLead ends it
 	if err == nil && t.StartLeading {
 		err = p.prepareLogToLead(rec)
 	}
 	epochStart := p.log.EndOffset()
 	if err == nil && t.StartLeading {
-		err = p.beginEpoch(rec)
+		err = p.beginEpoch(rec, fork)
 	}
-	if err == nil && unusedEpoch {
+	if err == nil && p.hasUnusedEpoch(t.Role) {
 		err = p.log.Truncate(p.log.EndOffset())
 	}
 	p.mu.Lock()
@@ -139,20 +153,17 @@ func (p *Partition) updateInEpoch(old, rec *metadata.Partition, role partition.R
 		p.notifyReaders() // it may have left the ISR
 	}
 	p.maybeFlush()
-	needsMarker := p.markerPending
 	p.mu.Unlock()
-	if needsMarker {
-		return p.appendEpochMarker(now)
-	}
-	return nil
+	return p.appendPendingMarker(now)
 }
 
-// beginEpoch begins rec's epoch in the log, with the markers that it needs. The caller holds writeMu.
-func (p *Partition) beginEpoch(rec *metadata.Partition) error {
+// beginEpoch begins rec's epoch in the log, with the markers that it needs. fork is the one that the log had before, or nil. The caller
+// holds writeMu.
+func (p *Partition) beginEpoch(rec *metadata.Partition, fork *record.Fork) error {
 	if err := p.log.BecomeLeader(rec.LeaderEpoch); err != nil {
 		return err
 	}
-	if partition.NeedsMarker(rec, p.log) {
+	if partition.NeedsMarkerForked(fork, rec, p.log) {
 		if _, err := p.log.AppendMarker(rec.LeaderEpoch); err != nil {
 			return err
 		}
@@ -163,14 +174,26 @@ func (p *Partition) beginEpoch(rec *metadata.Partition) error {
 	return nil
 }
 
-// appendEpochMarker appends the epoch marker that a change of commit rule needs within a leader epoch.
-func (p *Partition) appendEpochMarker(now time.Time) error {
+// isMarkerPending reports whether the leader has requested an epoch marker that is not appended yet.
+func (p *Partition) isMarkerPending() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.markerPending
+}
+
+// appendPendingMarker appends the epoch marker that the leader has requested, if it still needs one.
+func (p *Partition) appendPendingMarker(now time.Time) error {
+	if !p.isMarkerPending() {
+		return nil // without waiting for an append in flight
+	}
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
 	p.mu.Lock()
 	leader := p.leader
+	wanted := leader != nil && leader.WantsMarker(p.log)
+	p.markerPending = wanted
 	p.mu.Unlock()
-	if leader == nil {
+	if !wanted {
 		return nil
 	}
 	_, err := p.log.AppendMarker(leader.Epoch())

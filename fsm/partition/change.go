@@ -46,13 +46,6 @@ func changeOf(rec *metadata.Partition) changeKind {
 	return changeNone
 }
 
-// NeedsMarker reports whether a new leader must first append an epoch marker. Like Raft's no-op entry, it lets records of older epochs
-// commit even if nothing is produced in this one.
-func NeedsMarker(rec *metadata.Partition, f Facts) bool {
-	hw := min(max(f.HighWatermark(), f.StartOffset()), f.EndOffset())
-	return changeOf(rec) == changeRule || rec.Rule == metadata.RuleQuorum && f.EndOffset() > hw
-}
-
 // Values of startChange's markerAppended.
 const (
 	atEpochStart = true // NewLeader's caller has appended the epoch marker that a change needs

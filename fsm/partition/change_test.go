@@ -8,6 +8,7 @@ import (
 	"github.com/stretchr/testify/require"
 
 	"cordwood/fsm/metadata"
+	"cordwood/logstore/record"
 )
 
 // quorum3 is record3 under the quorum rule.
@@ -36,14 +37,26 @@ func TestQuorumRuleCommitsByMajority(t *testing.T) {
 }
 
 func TestOlderEpochsCommitOnlyWithMarker(t *testing.T) { // S2, mutants noBarrier and noMarker
-	log := newMemLog(4, 4)
-	o := lead(t, log, quorum3())
+	log := newMemLog(3, 3)
+	afterUnsafeElection := quorum3()
+	afterUnsafeElection.LossEpoch = 4
+	o := lead(t, log, afterUnsafeElection)
 	require.EqualValues(t, 3, log.EndOffset(), "the log ended above the high watermark: a marker was due")
 	require.EqualValues(t, 2, o.StartOffset())
 	o.fetch(2, 12, 2)
-	require.EqualValues(t, 0, o.HighWatermark(), "records of epoch 4 may lose to a log of a later epoch still")
+	require.EqualValues(t, 0, o.HighWatermark(), "records of epoch 3 may lose to a log of a later epoch still")
 	o.fetch(2, 12, 3)
 	require.EqualValues(t, 3, o.HighWatermark())
+}
+
+func TestUnsafeElectionAndForkKeepTheMarkerForThePreviousEpoch(t *testing.T) {
+	log, rec := newMemLog(4, 4), quorum3()
+	require.False(t, NeedsMarkerForked(nil, rec, log))
+	require.True(t, NeedsMarkerForked(&record.Fork{CommonEpoch: 3}, rec, log))
+	rec.LossEpoch = 5
+	require.True(t, NeedsMarkerForked(nil, rec, log))
+	rec.LossEpoch = 4
+	require.False(t, NeedsMarkerForked(nil, rec, log), "the tail was written after that election")
 }
 
 func TestNoMarkerWhenEverythingIsCommitted(t *testing.T) {

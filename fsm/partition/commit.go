@@ -22,8 +22,7 @@ func (l *Leader) committed(f Facts) (h int64, ok bool) {
 	h = f.EndOffset()
 	if l.rec.Rule != metadata.RuleISR {
 		c := l.quorumOffset(f)
-		// As in Raft, a record of an older epoch may still be overwritten, so only a record of this epoch advances the commit offset.
-		if c <= 0 || EpochBefore(c, f) != l.rec.LeaderEpoch {
+		if !l.survivesElections(c, f) {
 			return 0, false
 		}
 		h = min(h, c)
@@ -70,10 +69,10 @@ func (l *Leader) minOffset(set []int32, f Facts) int64 {
 //
 // The invariant of the quorum rule is that every later leader has every record below the high watermark. A write quorum is at least a
 // majority, so it shares a replica with the voters of any election by majority, and the winner's log is at least as up to date as that
-// replica's: by last epoch first, then by end offset (fsm/metadata/quorum_election.go). That comparison protects a record only if the
-// write quorum also holds a record of the current leader epoch at or after it. So, as in Raft, committed accepts this offset only if the
-// record before it is of this epoch, and older records commit with that one. The epoch marker (NeedsMarker) provides such a record on an
-// idle partition. Only match offsets reported in this epoch count, because a follower may have truncated since an earlier one.
+// replica's: by last epoch first, then by end offset (fsm/metadata/quorum_election.go). That comparison protects a record if the
+// write quorum also holds a record of the current leader epoch at or after it. So, as in Raft, older records commit with the first one of
+// this epoch. epoch_marker.go explains how they commit on an idle partition. Only match offsets reported in this epoch count, because a
+// follower may have truncated since an earlier one.
 //
 // Counting replicas regardless of the epoch would lose records. In epoch 1, leader A appends x at offset 0 and replicates it to nobody.
 // In epoch 2, C is elected by B and C, and appends y at offset 0, also alone. In epoch 3, A is elected by A and B, and copies x to B. Now

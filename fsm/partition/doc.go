@@ -19,6 +19,7 @@
 //     fetch response: append, truncate, reset, or quarantine.
 //   - follower_reads.go: which follower may serve a consumer (KIP-392).
 //   - isr.go: ISR shrink and expansion. A proposal joins the maximal ISR at once; only a newer partition record clears it.
+//   - epoch_marker.go: how a new leader commits the records of older epochs.
 //   - certify.go: when a replica that may have lost records can vote again.
 //   - compaction.go: when replicas of a compacted topic may remove tombstones.
 //   - change.go: changes of commit rule, durability and replicas, and when they are complete.

@@ -49,7 +49,7 @@ type Effects struct {
 	Propose *metadata.PartitionChange
 	// Certify reports to the controller that a replica's log is complete. It is retried until the metadata reflects it.
 	Certify *metadata.Certification
-	// Marker requests an epoch marker (Raft's no-op entry): append it in this epoch, then call OnMarker.
+	// Marker requests an epoch marker (Raft's no-op entry): if WantsMarker still holds, append it, then call OnMarker.
 	Marker bool
 	// Flush requests an fsync up to the log end offset, followed by OnFlush.
 	Flush bool

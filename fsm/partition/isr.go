@@ -10,14 +10,15 @@ import (
 // Tick removes lagging replicas from the ISR and retries pending proposals and certifications. Call it while Ticking reports true.
 func (l *Leader) Tick(brokers Brokers, f Facts, now time.Time) Effects {
 	e := l.endExpiredWaits(f, now)
+	e.merge(l.requestMarker(brokers, f, now))
 	e.merge(l.maybeProposeISR(brokers, f, now))
 	e.merge(l.certifyNext(brokers, now))
 	e.merge(l.finish(brokers, f, now))
 	return e
 }
 
-// Ticking reports whether Tick has work: an ISR member is behind, a proposal or change is pending, or a fetching replica is outside the
-// ISR or uncertified.
+// Ticking reports whether Tick has work: an ISR member is behind, a proposal, change or epoch marker is pending, or a fetching replica is
+// outside the ISR or uncertified.
 func (l *Leader) Ticking(f Facts) bool {
 	return l.ticking(f, func(*progress) bool { return true })
 }
@@ -30,7 +31,7 @@ func (l *Leader) NeedsTick(brokers Brokers, f Facts) bool {
 
 // ticking counts a replica outside the ISR only if it has fetched and eligible returns true for it.
 func (l *Leader) ticking(f Facts, eligible func(*progress) bool) bool {
-	if len(l.proposals) > 0 || changeOf(l.rec) != changeNone {
+	if len(l.proposals) > 0 || changeOf(l.rec) != changeNone || l.awaitsAllMembers(f) {
 		return true
 	}
 	for i := range l.match {

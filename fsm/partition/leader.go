@@ -16,6 +16,7 @@ type Leader struct {
 
 	rec        *metadata.Partition // latest applied partition record of this leader epoch
 	epochStart int64               // log end when this epoch began, before its epoch marker
+	tail       tailRule            // how the records below epochStart commit
 	lastEnd    int64               // log end offset as of the last OnAppend
 	hw         int64               // high watermark; never decreases or exceeds the log end offset
 	since      time.Time           // when this epoch began
@@ -79,9 +80,11 @@ func NewLeader(me int32, brokerEpoch int64, rec *metadata.Partition, epochStart 
 	now time.Time) (*Leader, Effects) {
 	l := &Leader{me: me, brokerEpoch: brokerEpoch, opt: opt, epochStart: epochStart, lastEnd: f.EndOffset(), since: now}
 	l.hw = min(max(f.HighWatermark(), f.StartOffset()), epochStart)
+	l.tail = tailRuleOf(rec, epochStart, f)
 	l.setRecord(rec, now)
 	e := l.startChange(f, atEpochStart, now)
 	e.merge(l.advance(f))
+	e.merge(l.requestMarker(brokers, f, now))
 	e.Flush = e.Flush || l.unflushed(f)
 	e.merge(l.certifyNext(brokers, now))
 	e.merge(l.finish(brokers, f, now))

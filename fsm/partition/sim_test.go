@@ -232,6 +232,10 @@ func (s *sim) carry(n *simNode, e Effects) {
 	if e.Advanced {
 		s.setHW(n, e.HighWatermark, true)
 	}
+	if e.Marker && n.leader.WantsMarker(n.log) {
+		n.log.append(marker(n.leader.Epoch()))
+		s.carry(n, n.leader.OnMarker(s.image(n), n.log, s.now))
+	}
 	n.waits.Complete(n.leader, n.log, func(name int, err error) {
 		if err != nil {
 			return

@@ -11,46 +11,47 @@ import (
 
 	"cordwood/integration/harness"
 	"cordwood/integration/internal/wait"
+	admin "cordwood/transport/client"
 )
 
-// newMarkedTopics writes n quorum topics: a record, the epoch marker of a rule change, more records, and that of an election.
+// newMarkedTopics writes n topics: twice a record, followed by the epoch marker of a change of commit rule.
 func newMarkedTopics(ctx context.Context, client *kgo.Client, cluster *harness.Cluster, n int) ([]*sparseTopic, error) {
 	ctx, cancel := context.WithTimeout(ctx, 5*time.Minute)
 	defer cancel()
 	var topics []*sparseTopic
 	for i := range n {
-		t, err := newSparseTopic(ctx, client, fmt.Sprint("markers.", i), map[string]string{"commit.rule": "isr"})
-		if err == nil {
-			err = errors.Join(t.put(ctx, kgo.KeyStringRecord("before", "the rule change")), t.changeRule(ctx, "quorum"))
-		}
+		t, err := newSparseTopic(ctx, client, fmt.Sprint("markers.", i), map[string]string{"commit.rule": "quorum"})
 		if err != nil {
 			return nil, err
 		}
+		for _, rule := range []string{"isr", "quorum"} {
+			if err := t.put(ctx, kgo.KeyStringRecord("before-"+rule, "the rule change")); err != nil {
+				return nil, err
+			}
+			if err := t.changeRule(ctx, rule); err != nil {
+				return nil, err
+			}
+			if err := awaitRuleChange(ctx, cluster, t.topic); err != nil {
+				return nil, err
+			}
+		}
 		topics = append(topics, t)
 	}
-	// A new leader writes a marker only if it does not know its log to be committed: the nodes must crash before their next checkpoint.
-	for pending := topics; len(pending) > 0; {
-		for _, t := range pending {
-			if err := t.put(ctx, kgo.KeyStringRecord(fmt.Sprint("after-", t.end), "before the election")); err != nil {
-				return nil, err
-			}
-		}
-		if err := errors.Join(cluster.Kill(cluster.Nodes...), cluster.Start(), cluster.WaitReady(ctx, time.Minute)); err != nil {
-			return nil, err
-		}
-		var unmarked []*sparseTopic
-		for _, t := range pending {
-			before := t.end
-			if err := t.waitEnd(ctx, before); err != nil {
-				return nil, err
-			}
-			if t.end == before {
-				unmarked = append(unmarked, t)
-			}
-		}
-		pending = unmarked
-	}
 	return topics, nil
+}
+
+// awaitRuleChange waits until a change of commit rule has completed. An earlier change back would cancel it, and write no marker.
+func awaitRuleChange(ctx context.Context, cluster *harness.Cluster, topic string) error {
+	return wait.Until(ctx, 50*time.Millisecond, func() error {
+		view, err := admin.FetchView(ctx, cluster.Bootstrap()[0], topic)
+		if err != nil {
+			return err
+		}
+		if change := view.Topics[0].Partitions[0].Transition; change != "" {
+			return fmt.Errorf("%s is still changing %s", topic, change)
+		}
+		return nil
+	})
 }
 
 // changeRule sets the commit rule and waits until its epoch marker is committed.

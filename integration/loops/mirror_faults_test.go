@@ -259,7 +259,7 @@ func TestMirrorSurvivesTargetFailoverAndDefersQuorum(t *testing.T) {
 	c.stop()
 }
 
-// A clean election at the source is no divergence. Under the quorum rule it leaves an epoch marker, whose offset stays empty here.
+// A clean election at the source is no divergence.
 func TestMirrorSurvivesSourceFailover(t *testing.T) {
 	e2e.Parallel(t)
 	source := startMirrorNodes(t, 3, harness.Options{})

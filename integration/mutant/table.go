@@ -57,12 +57,30 @@ var Checks = []Mutant{
 			`offsets[len(offsets)-max(1, metadata.WriteQuorum(len(set), l.rec.MinISR)-1)]`},
 	}},
 	{"noBarrier", "records of older epochs commit before one of this epoch does", []Edit{
-		{partition, `EpochBefore(c, f) != l.rec.LeaderEpoch`, `false`},
+		{partition, `!l.survivesElections(c, f)`, `false`},
 	}},
 	{"noMarker", "a new leader writes no epoch-start marker, and commits without one", []Edit{
 		{partition, `return changeOf(rec) == changeRule ||`, `return false; return changeOf(rec) == changeRule ||`},
 		{partition, `k == changeRule && !markerAppended`, `false`},
-		{partition, `EpochBefore(c, f) != l.rec.LeaderEpoch`, `false`},
+		{partition, `!l.survivesElections(c, f)`, `false`},
+	}},
+	{"partOfTail", "without an epoch marker, a part of the inherited records commits", []Edit{
+		{partition, `offset < l.epochStart || l.rec.Rule != metadata.RuleQuorum`, `l.rec.Rule != metadata.RuleQuorum`},
+	}},
+	{"tailByLastEpoch", "the epoch marker is omitted after an epoch in which this replica led without writing", []Edit{
+		{partition, ``, "package partition\n\nvar LastEpochBeforeLeading int32\n"},
+		{replica, `if err := p.log.BecomeLeader(rec.LeaderEpoch);`,
+			`partition.LastEpochBeforeLeading = p.log.LastEpoch(); if err := p.log.BecomeLeader(rec.LeaderEpoch);`},
+		{partition, `EpochBefore(epochStart, f) == rec.LeaderEpoch-1`, `LastEpochBeforeLeading == rec.LeaderEpoch-1`},
+	}},
+	{"tailSkipsEpoch", "the epoch marker is omitted although an epoch lies in between, as if its leader had to write to count", []Edit{
+		{partition, `EpochBefore(epochStart, f) == rec.LeaderEpoch-1`, `EpochBefore(epochStart, f) >= rec.LeaderEpoch-2`},
+	}},
+	{"tailOnLiveReplicas", "the epoch marker is omitted once the replicas that fetch have the inherited records", []Edit{
+		{partition, `l.positionOf(id, f) < l.epochStart {`, `l.positionOf(id, f) < l.epochStart && l.match[i].brokerEpoch != 0 {`},
+	}},
+	{"tailOnVoters", "the epoch marker is omitted although a replica that is being added lacks the inherited records", []Edit{
+		{partition, `l.positionOf(id, f) < l.epochStart {`, `l.positionOf(id, f) < l.epochStart && slices.Contains(l.rec.Voters(), id) {`},
 	}},
 	{"dupEarly", "a repeated record is acknowledged before the first copy of it is committed", []Edit{
 		{replica, `err := p.leader.Acknowledged(acks, info.Last, p.log); acked`,
@@ -216,7 +234,7 @@ func (l *Leader) Refused(err error) {
 			`if l.rec.Rule != metadata.RuleQuorum && l.rec.Rule != metadata.RuleISRToQuorum { if len(l.rec.ISR) < int(l.rec.MinISR) {`},
 	}},
 	{"ruleNoMarker", "a change to the quorum rule writes no marker where everything is committed", []Edit{
-		{partition, `return changeOf(rec) == changeRule ||`, `return f.EndOffset() != hw && changeOf(rec) == changeRule ||`},
+		{partition, `return changeOf(rec) == changeRule ||`, `return f.EndOffset() != f.HighWatermark() && changeOf(rec) == changeRule ||`},
 		{partition, `k == changeRule && !markerAppended`, `k == changeRule && !markerAppended && l.hw != f.EndOffset()`},
 	}},
 	{"proofByHW", "the high watermark alone proves a change", []Edit{
