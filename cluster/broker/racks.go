@@ -29,8 +29,9 @@ func criticalPartitions(image *metadata.Image, voters []controller.QuorumReplica
 	}
 	count(voterIDs, metadata.Majority(len(voterIDs)))
 	for t := range image.Topics() {
+		copies := t.AcksAllCopies()
 		for _, p := range t.Partitions {
-			count(p.Replicas, promise.CommitNeeds(p.Rule, len(p.Replicas), p.MinISR))
+			count(p.Replicas, max(copies, promise.CommitNeeds(p.Rule, len(p.Replicas), p.MinISR)))
 		}
 	}
 	return counts

@@ -28,6 +28,8 @@ type PartitionInfo struct {
 	Missing   []Missing   `json:"missing,omitempty"` // committed records that the leader lacks
 	Lost      []LostRange `json:"lost,omitempty"`    // damaged ranges that were given up
 	Remote    *RemoteInfo `json:"remote,omitempty"`  // nil unless it is tiered
+	// AcksAllCopies is Topic.AcksAllCopies. Releases before AcksLevel omit it, and their acks=all waits for no count.
+	AcksAllCopies int `json:"acksAllCopies,omitempty"`
 }
 
 // RemoteInfo describes the part of a tiered partition that is in the object store: the offsets [Start, End).
@@ -52,6 +54,9 @@ func (i *Image) PartitionInfo(p *Partition) PartitionInfo {
 		PartitionEpoch: p.PartitionEpoch, MinISR: p.MinISR, Rule: p.Rule, Durability: p.Durability, Recovery: p.Recovery,
 		BeginPE: p.BeginPE, NewReplicas: p.NewReplicas, Adding: p.Adding, Trusted: TrustedReplicas(p, i.Broker), LastLeader: NoNode,
 		LossEpoch: p.LossEpoch, Safety: i.Safety(p), Missing: p.Missing, Lost: p.Lost,
+	}
+	if t := i.TopicByID(p.ID.Topic); t != nil {
+		info.AcksAllCopies = t.AcksAllCopies()
 	}
 	if len(p.NewReplicas)+len(p.Adding) > 0 {
 		info.Present = p.Replicas

@@ -1,7 +1,8 @@
 // Package promise describes the durability guarantees of a topic's configs, and what happens to its records when nodes fail.
 //
-// Of turns the commit rule, durability and min.acks of a Topic into four short lines: when a write is acknowledged, what an
-// acknowledged write survives and may be lost with, and what blocks writes. topic create and topic describe print them.
+// Of turns the configs of a Topic into four short lines: when a write with acks=all is acknowledged, what it survives and may be lost
+// with, and what blocks writes. topic create and topic describe print them. integration/sim/promise_test.go reads these words, and
+// checks that each named failure can lose a record and that no smaller one does.
 //
 // WhatIf evaluates one partition. The caller fills in the partition's metadata and how far each replica's log reaches. Ranges splits the
 // log where the set of holders changes, and IfDown returns the Fate of each range once a set of nodes is killed. topic safety draws the

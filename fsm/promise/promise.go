@@ -35,6 +35,10 @@ type Topic struct {
 	MinAcks    string // as min.acks: 0, 1, a number of replicas, or all
 	Replicas   int    // of each partition
 	Tiered     bool
+
+	ExemptsAcksAll  bool // acks=all does not wait for a numeric min.acks; see metadata.Topic.ExemptsAcksAll
+	UncleanElection bool // unclean.leader.election.enable
+
 	// Partitions as they are now; empty for a topic that does not exist yet.
 	Partitions []Partition
 }
@@ -63,10 +67,26 @@ func (t *Topic) medium() string {
 	return "in memory"
 }
 
-// acknowledged describes when a record written with acks=all is committed.
+// minCopies is min.acks as a count of copies, at least the leader's.
+func (t *Topic) minCopies() int {
+	acks, _ := metadata.ParseAcks(t.MinAcks)
+	return max(int(acks), 1)
+}
+
+// acksAllCopies is the count of copies that acks=all waits for besides the commit.
+func (t *Topic) acksAllCopies() int {
+	if t.ExemptsAcksAll {
+		return 1
+	}
+	return t.minCopies()
+}
+
+// acknowledged describes when a record written with acks=all is acknowledged.
 func (t *Topic) acknowledged() string {
-	inSync := fmt.Sprintf("every in-sync replica has it %s, at least %d of %d", t.medium(), t.MinISR, t.Replicas)
-	quorum := fmt.Sprintf("%d of %d replicas have it %s", metadata.WriteQuorum(t.Replicas, t.MinISR), t.Replicas, t.medium())
+	minInSync := max(int(t.MinISR), t.acksAllCopies())
+	minQuorum := max(metadata.WriteQuorum(t.Replicas, t.MinISR), t.acksAllCopies())
+	inSync := fmt.Sprintf("every in-sync replica has it %s, at least %d of %d", t.medium(), minInSync, t.Replicas)
+	quorum := fmt.Sprintf("%d of %d replicas have it %s", minQuorum, t.Replicas, t.medium())
 	switch {
 	case t.Replicas <= 1:
 		return "the only replica has it " + t.medium()
@@ -78,82 +98,118 @@ func (t *Topic) acknowledged() string {
 	return inSync + ", and " + quorum // while the rule changes
 }
 
-// tolerated is how many nodes may fail permanently while records survive and writes continue.
-func (t *Topic) tolerated() int {
-	inSync, quorum := int(t.MinISR)-1, min(t.Replicas-metadata.Majority(t.Replicas), metadata.WriteQuorum(t.Replicas, t.MinISR)-1)
-	switch t.Rule {
-	case metadata.RuleISR:
-		return inSync
-	case metadata.RuleQuorum:
-		return quorum
+// holders is the fewest replicas that have a record which was acknowledged with acks=all. The record is lost only with all of them: a
+// safe election chooses a log with every committed record, and an unsafe one the most complete log. While the rule changes, the weaker
+// one counts.
+func (t *Topic) holders() int {
+	commit := int(t.MinISR)
+	if t.Rule == metadata.RuleQuorum {
+		commit = metadata.WriteQuorum(t.Replicas, t.MinISR)
 	}
-	return min(inSync, quorum)
+	return max(commit, t.acksAllCopies())
 }
 
+// mayElectWithout reports whether a replica without an acknowledged record is elected while the record's holders are merely down.
+func (t *Topic) mayElectWithout() bool { return t.UncleanElection && t.holders() < t.Replicas }
+
+// survives names the largest failures that lose no record written with acks=all.
 func (t *Topic) survives() string {
-	parts := []string{"kill -9 of every process"}
-	if tolerated := t.tolerated(); tolerated > 0 {
+	var parts []string
+	if !t.mayElectWithout() {
+		parts = append(parts, "kill -9 of every process")
+	}
+	if tolerated := t.holders() - 1; tolerated > 0 {
 		parts = append(parts, fmt.Sprintf("the loss of any %d of %d nodes", tolerated, t.Replicas))
 	}
-	if t.Durability == metadata.DurabilityDisk {
+	// An unclean election does not wait for the other replicas, so each of them must have the record on disk.
+	if t.Durability == metadata.DurabilityDisk && !t.mayElectWithout() {
 		parts = append(parts, "power loss on all nodes")
+	}
+	if len(parts) == 0 {
+		return "no failure of its leader"
 	}
 	return listed(parts)
 }
 
 // lost names the smallest failures that can lose an acknowledged record.
 func (t *Topic) lost() string {
-	var parts []string
-	tolerated := t.tolerated()
-	if t.Durability != metadata.DurabilityDisk {
-		power := "power loss on its only node"
-		if t.Replicas > 1 {
-			power = fmt.Sprintf("power loss on %d %s", tolerated+1, plural(tolerated+1, "node"))
-		}
-		parts = append(parts, power)
+	causes := t.lostWithAcksAll()
+	if lower := t.lostWithLowerAcks(); lower != "" {
+		causes = append(causes, lower+" if written with a lower acks than all")
 	}
+	return strings.Join(causes, ", or ")
+}
+
+func (t *Topic) lostWithAcksAll() []string {
+	holders, onDisk := t.holders(), t.Durability == metadata.DurabilityDisk
 	switch {
+	case t.mayElectWithout():
+		return []string{nodes(holders) + " down and an unclean election"}
+	case t.Replicas <= 1 && onDisk:
+		return []string{"its disk"}
 	case t.Replicas <= 1:
-		return strings.Join(append(parts, "its disk"), ", or ")
-	case tolerated == 0:
-		parts = append(parts, "the only node in sync")
+		return []string{"power loss on its only node", "its disk"}
+	case holders == 1 && onDisk:
+		return []string{"the only node in sync"}
+	case holders == 1:
+		return []string{"power loss on 1 node", "the only node in sync"}
+	case onDisk:
+		return []string{fmt.Sprintf("%d disks", holders)}
 	}
-	acks, _ := metadata.ParseAcks(t.MinAcks)
-	if replicas := max(int(acks), 1); t.MinAcks != metadata.MinAcksAll && replicas <= tolerated {
-		parts = append(parts, fmt.Sprintf("%d %s if written with a lower acks than all", replicas, plural(replicas, "node")))
+	return []string{"power loss on " + nodes(holders)}
+}
+
+// lostWithLowerAcks names the smallest failure that can lose a record which has only the copies of min.acks and is not committed. It is
+// empty if every write is committed, or if that failure is no smaller than those of acks=all.
+//
+// Such a record is lost with its leader alone if the next one can be chosen without hearing from a holder: under the isr rule from any
+// in-sync replica, under the quorum rule by a majority that lacks the record. Otherwise it takes all holders.
+func (t *Topic) lostWithLowerAcks() string {
+	copies := t.minCopies()
+	commits := copies > 1 && copies >= metadata.WriteQuorum(t.Replicas, t.MinISR)
+	inEveryMajority := t.Rule == metadata.RuleQuorum && t.Replicas-copies < metadata.Majority(t.Replicas)
+	switch {
+	case t.MinAcks == metadata.MinAcksAll || commits:
+		return ""
+	case t.Replicas <= 1 && t.Durability == metadata.DurabilityDisk:
+		return "power loss" // acks=1 does not wait for the fsync
+	case t.Replicas <= 1:
+		return ""
+	case inEveryMajority:
+		return nodes(copies)
 	}
-	if len(parts) == 0 {
-		return fmt.Sprintf("%d disks", tolerated+1)
-	}
-	return strings.Join(parts, ", or ")
+	return nodes(1)
 }
 
 func (t *Topic) blocked() string {
-	need := t.needed()
 	if now := t.blockedPartitions(); now != "" {
 		return now
 	}
-	live := t.Replicas
-	for _, p := range t.Partitions {
-		live = min(live, p.Live)
-	}
-	s := fmt.Sprintf("fewer than %d of %d replicas alive", need, t.Replicas)
 	if t.Replicas <= 1 {
 		return "the loss of its only node"
 	}
+	need := max(t.needed(), t.acksAllCopies())
+	s := fmt.Sprintf("fewer than %d of %d replicas alive", need, t.Replicas)
 	if len(t.Partitions) > 0 {
+		live := t.Replicas
+		for _, p := range t.Partitions {
+			live = min(live, p.Live)
+		}
 		s += fmt.Sprintf(" (now %d)", live)
 	}
-	if t.Rule != metadata.RuleQuorum {
+	switch {
+	case t.Rule != metadata.RuleQuorum:
 		s += ", or a slow in-sync replica"
+	case need == t.Replicas:
+		s += ", or a slow replica"
 	}
-	if acks, _ := metadata.ParseAcks(t.MinAcks); int(acks) > need {
-		s += fmt.Sprintf("; with a lower acks than all, fewer than %d alive", acks)
+	if t.minCopies() > need {
+		s += fmt.Sprintf("; with a lower acks than all, fewer than %d alive", t.minCopies())
 	}
 	return s
 }
 
-// blockedPartitions explains which partitions commit nothing now, by reason; empty when all do commit.
+// blockedPartitions explains which partitions reject acks=all now, by reason; empty when none does.
 func (t *Topic) blockedPartitions() string {
 	var reasons []string
 	by := map[string][]string{}
@@ -188,7 +244,7 @@ func (t *Topic) needed() int {
 	return max(inSync, quorum)
 }
 
-// blockedNow explains why a partition commits nothing now; empty when it does commit.
+// blockedNow explains why a partition rejects acks=all now; empty when it does not.
 func (t *Topic) blockedNow(p Partition) string {
 	quorum := metadata.WriteQuorum(t.Replicas, t.MinISR)
 	switch {
@@ -198,6 +254,8 @@ func (t *Topic) blockedNow(p Partition) string {
 		return fmt.Sprintf("too few in-sync replicas now: %d of %d, min.insync.replicas is %d", p.InSync, t.Replicas, t.MinISR)
 	case !p.Led:
 		return "the lack of a leader now"
+	case t.acksAllCopies() > t.needed() && p.InSync < t.acksAllCopies():
+		return fmt.Sprintf("too few in-sync replicas now: %d of %d, min.acks is %d", p.InSync, t.Replicas, t.acksAllCopies())
 	}
 	return ""
 }
@@ -218,6 +276,8 @@ func plural(n int, noun string) string {
 	}
 	return noun + "s"
 }
+
+func nodes(n int) string { return fmt.Sprintf("%d %s", n, plural(n, "node")) }
 
 // listed joins parts as a list in words.
 func listed(parts []string) string {

@@ -37,7 +37,7 @@ func TestPromiseOfEachKindOfTopic(t *testing.T) {
 			Promise{
 				"3 of 5 replicas have it on disk",
 				"kill -9 of every process, the loss of any 2 of 5 nodes and power loss on all nodes",
-				"2 nodes if written with a lower acks than all",
+				"3 disks, or 1 node if written with a lower acks than all",
 				"fewer than 3 of 5 replicas alive",
 			},
 		},
@@ -58,12 +58,48 @@ func TestPromiseOfEachKindOfTopic(t *testing.T) {
 			},
 		},
 		{
-			Topic{Rule: isrToQuorum, Durability: toDisk, MinISR: 1, MinAcks: "2", Replicas: 3, Partitions: healthy},
+			Topic{Rule: isrToQuorum, Durability: toDisk, MinISR: 1, MinAcks: "2", Replicas: 3, Partitions: healthy, ExemptsAcksAll: true},
 			Promise{
 				"every in-sync replica has it on disk, at least 1 of 3, and 2 of 3 replicas have it on disk",
 				"kill -9 of every process",
 				"power loss on 1 node, or the only node in sync",
 				"fewer than 2 of 3 replicas alive (now 3), or a slow in-sync replica",
+			},
+		},
+		{
+			Topic{Rule: quorum, Durability: memory, MinISR: 2, MinAcks: "3", Replicas: 3},
+			Promise{
+				"3 of 3 replicas have it in memory",
+				"kill -9 of every process and the loss of any 2 of 3 nodes",
+				"power loss on 3 nodes",
+				"fewer than 3 of 3 replicas alive, or a slow replica",
+			},
+		},
+		{
+			Topic{Rule: quorum, Durability: memory, MinISR: 2, MinAcks: "3", Replicas: 3, ExemptsAcksAll: true},
+			Promise{
+				"2 of 3 replicas have it in memory",
+				"kill -9 of every process and the loss of any 1 of 3 nodes",
+				"power loss on 2 nodes",
+				"fewer than 2 of 3 replicas alive; with a lower acks than all, fewer than 3 alive",
+			},
+		},
+		{
+			Topic{Rule: isr, Durability: memory, MinISR: 3, MinAcks: "2", Replicas: 3},
+			Promise{
+				"every in-sync replica has it in memory, at least 3 of 3",
+				"kill -9 of every process and the loss of any 2 of 3 nodes",
+				"power loss on 3 nodes, or 1 node if written with a lower acks than all",
+				"fewer than 3 of 3 replicas alive, or a slow in-sync replica",
+			},
+		},
+		{
+			Topic{Rule: isr, Durability: disk, MinISR: 2, MinAcks: "all", Replicas: 3, UncleanElection: true},
+			Promise{
+				"every in-sync replica has it on disk, at least 2 of 3",
+				"the loss of any 1 of 3 nodes",
+				"2 nodes down and an unclean election",
+				"fewer than 2 of 3 replicas alive, or a slow in-sync replica",
 			},
 		},
 	} {

@@ -16,7 +16,7 @@ func (r Racks) Several() bool {
 	return len(named) > 1
 }
 
-// CommitNeeds returns how many of a partition's replicas must be up for acks=all.
+// CommitNeeds returns how many of a partition's replicas must be up for a commit. min.acks may require more for acks=all.
 func CommitNeeds(rule metadata.CommitRule, replicas int, minISR int32) int {
 	if rule == metadata.RuleISR {
 		return max(1, int(minISR))

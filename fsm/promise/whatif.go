@@ -13,6 +13,7 @@ type WhatIf struct {
 	Rule       metadata.CommitRule
 	Durability metadata.Durability
 	MinISR     int32
+	MinCopies  int // the min.acks that acks=all waits for besides the commit; 0: none
 
 	Leader      int32 // metadata.NoNode: none now
 	LastLeader  int32 // elected last and known to have lost nothing since; else NoNode
@@ -110,7 +111,7 @@ func (w *WhatIf) IfDown(r Range, down []int32) Fate {
 		return FateOffline
 	case !leads || !w.keptByLeader(r, left):
 		return FateLost
-	case w.commits(left):
+	case w.commits(left) && !w.lacksCopies(left):
 		return FateSafe
 	}
 	return FateOffline
@@ -140,6 +141,9 @@ func (w *WhatIf) WhyOffline(down []int32) string {
 	}
 	if set, need := w.belowQuorum(left); need > 0 {
 		return fmt.Sprintf("%d of %d replicas are left, and a commit needs %d", len(left.among(set)), len(set), need)
+	}
+	if w.lacksCopies(left) {
+		return fmt.Sprintf("%d of %d replicas are left, and min.acks is %d", len(left.among(w.Replicas)), len(w.Replicas), w.MinCopies)
 	}
 	if !w.commits(left) {
 		return "too few voters of the metadata log are left to shrink the ISR"
@@ -269,6 +273,9 @@ func (w *WhatIf) commits(left survivors) bool {
 	}
 	return len(left.among(w.ISR)) == len(w.ISR) // without a controller, dead replicas stay in the ISR
 }
+
+// lacksCopies reports whether too few replicas are left for min.acks.
+func (w *WhatIf) lacksCopies(left survivors) bool { return len(left.among(w.Replicas)) < w.MinCopies }
 
 // blockedBy returns a replica of Missing that keeps blocking acks=all. Only a change of the leader lifts that, until the replica fetches.
 func (w *WhatIf) blockedBy(left survivors) (id int32, blocked bool) {

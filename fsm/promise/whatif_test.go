@@ -209,3 +209,13 @@ func TestOnlyDiskReplicasSurvivePowerLossEverywhere(t *testing.T) {
 	w.Durability = disk
 	require.Equal(t, FateSafe, w.IfPowerLost(w.Ranges()[0]))
 }
+
+func TestMinAcksMakesAPartitionOfflineThatStillCommits(t *testing.T) {
+	for _, rule := range []metadata.CommitRule{isr, quorum} {
+		w := three(rule)
+		w.MinCopies = 3
+		require.Equal(t, FateSafe, w.IfDown(w.Ranges()[0], nil))
+		require.Equal(t, FateOffline, w.IfDown(w.Ranges()[0], []int32{3}))
+		require.Equal(t, "2 of 3 replicas are left, and min.acks is 3", w.WhyOffline([]int32{3}))
+	}
+}

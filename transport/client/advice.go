@@ -67,7 +67,7 @@ var advice = map[string]Advice{
 		"Produce and fetch requests fail until the nodes that host their replicas return.",
 		"start the nodes that host these partitions; cordwood topic list --offline lists them",
 		"cordwood topic list --offline", "runbooks.md#offline-partitions"},
-	UnderMinISR: {LevelCritical, "partition", "below min.insync.replicas",
+	UnderMinISR: {LevelCritical, "partition", "below min.insync.replicas or min.acks",
 		"Writes with acks=all are rejected. Consumers can still read.",
 		"start the missing replicas' nodes; cordwood topic describe TOPIC shows which replicas lag",
 		"cordwood topic list --under-replicated", "runbooks.md#under-min-isr"},

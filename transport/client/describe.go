@@ -214,7 +214,7 @@ func (t *Topic) fillPromise() {
 	}
 	slices.Sort(changes)
 	t.Transition = strings.Join(changes, ",")
-	t.promise(t.minISR(), replicas, inForce, partitions)
+	t.Promise = promiseOf(t.Configs, replicas, inForce, partitions)
 }
 
 // minISR is min.insync.replicas; 0 where the settings do not name it.
@@ -230,21 +230,23 @@ func commitOf(configs map[string]string) Commit {
 	}
 }
 
-// promise describes the guarantees of a topic with these partitions. During a rule or durability change, inForce holds the effective
-// values.
-func (v *Commit) promise(minISR, replicas int, inForce metadata.PartitionInfo, partitions []promise.Partition) {
+// promiseOf describes the guarantees of a topic with these configs and partitions, or returns nil if a config is unknown. inForce holds
+// the count that acks=all waits for and, during a rule or durability change, the effective values.
+func promiseOf(configs map[string]string, replicas int, inForce metadata.PartitionInfo, partitions []promise.Partition) *promise.Promise {
+	v, minISR := commitOf(configs), configInt(configs, metadata.SettingMinISR)
 	if v.Rule == "" || v.Durability == "" || v.MinAcks == "" || minISR < 1 || replicas < 1 {
-		return
+		return nil
 	}
 	t := promise.Topic{
 		Rule: metadata.CommitRule(v.Rule), Durability: metadata.Durability(v.Durability), MinAcks: v.MinAcks, MinISR: int32(minISR),
 		Replicas: replicas, Partitions: partitions, Tiered: inForce.Remote != nil,
+		ExemptsAcksAll: inForce.AcksAllCopies == 0, UncleanElection: configs[metadata.SettingUncleanElection] == "true",
 	}
 	if inForce.Rule != "" {
 		t.Rule, t.Durability = inForce.Rule, inForce.Durability
 	}
 	p := promise.Of(t)
-	v.Promise = &p
+	return &p
 }
 
 // fillLogEnds fetches the replicas' log end offsets from each leader. Apache Kafka does not report them.

@@ -15,6 +15,8 @@ var (
 	singleReplica = doctorRule{"single-replica", SeverityWarning, "add replicas with cordwood topic alter TOPIC -r 3"}
 	minISRTooHigh = doctorRule{"min-isr-too-high", SeverityWarning,
 		"add replicas, or lower it with cordwood topic alter TOPIC -c min.insync.replicas=N"}
+	minAcksPartial = doctorRule{"min-acks-partial", SeverityWarning,
+		"at metadata level 18 (cordwood cluster upgrade), set it again with cordwood topic alter TOPIC -c min.acks=N; or set min.acks=all"}
 	singleRack = doctorRule{"single-rack", SeverityWarning, "move a replica to another rack with cordwood partition move"}
 	uncleanOn  = doctorRule{"unclean-election", SeverityWarning,
 		"unless availability matters more than acknowledged records: cordwood topic alter TOPIC -c unclean.leader.election.enable=false"}
@@ -26,7 +28,7 @@ var (
 
 // topicConfigsChecked are the configs that checkTopic reads.
 var topicConfigsChecked = []string{
-	metadata.SettingMinISR, metadata.SettingUncleanElection, metadata.SettingMaxMessageBytes,
+	metadata.SettingMinISR, metadata.SettingMinAcks, metadata.SettingUncleanElection, metadata.SettingMaxMessageBytes,
 	metadata.SettingLeaderThrottled, metadata.SettingFollowerThrottled,
 	metadata.SettingCleanupPolicy, metadata.SettingRetentionMS, metadata.SettingRetentionBytes,
 }
@@ -103,6 +105,7 @@ func (d *doctor) checkTopic(t *Topic, configs map[string]string) {
 	case replicas > 1 && minISR >= int64(replicas):
 		d.found(minISRTooHigh, "%s has %d replicas and min.insync.replicas=%d: acks=all fails whenever a node restarts", t.Name, replicas, minISR)
 	}
+	d.checkMinAcks(t, configs)
 	if len(oneRack) > 0 {
 		d.found(singleRack, "%s has all replicas of %s in one rack, such as %s", t.Name,
 			plural(int64(len(oneRack)), "partition", "partitions"), partitionName(t.Name, oneRack[0]))
@@ -124,6 +127,14 @@ func (d *doctor) checkTopic(t *Topic, configs map[string]string) {
 		d.skip("whether the throttle of %s is still needed: its rates or reassignments are unknown", t.Name)
 	case slices.ContainsFunc(d.View.Nodes, func(n Node) bool { return n.LeaderRate != nil || n.FollowerRate != nil }):
 		d.found(throttleLeft, "%s has throttled replicas, but no reassignment", t.Name)
+	}
+}
+
+// checkMinAcks finds a count that was set at an earlier metadata level, and that acks=all therefore does not wait for.
+func (d *doctor) checkMinAcks(t *Topic, configs map[string]string) {
+	if copies := minAcksCopies(configs); copies > 0 && t.acksAllCopies() == 0 {
+		d.found(minAcksPartial, "%s has min.acks=%d from before metadata level %d: acks=all waits for the commit alone, not for %d copies",
+			t.Name, copies, metadata.AcksLevel, copies)
 	}
 }
 

@@ -97,10 +97,11 @@ func (v *View) leaving(ids []int32) *Leaving {
 			facts := factsOf(p, &v.Cluster, &positions{})
 			why := facts.WhyOffline(ids)
 			isNeeded := func(other int32) bool { return !stops(other) && facts.WhyOffline(append([]int32{other}, ids...)) != "" }
+			stayInSync := len(without(p.ISR, ids))
 			switch {
 			case why != "":
 				l.Refuse = append(l.Refuse, Dependent{p.String(), why, inSync(p, recovered).WhyOffline(ids) == ""})
-			case p.Info.Rule != metadata.RuleQuorum && len(without(p.ISR, ids)) < int(p.Info.MinISR):
+			case p.Info.Rule != metadata.RuleQuorum && stayInSync < int(p.Info.MinISR), p.belowMinAcks(stayInSync):
 				l.Refuse = append(l.Refuse, Dependent{Partition: p.String(), transient: true}) // until another replica has caught up
 			case slices.ContainsFunc(p.Present(), isNeeded):
 				l.Exposed = append(l.Exposed, p.String())

@@ -25,6 +25,7 @@ type GuaranteesChange struct {
 // guaranteeSettings are the configs that a topic's guarantees depend on.
 var guaranteeSettings = []string{
 	metadata.SettingCommitRule, metadata.SettingCommitDurability, metadata.SettingMinAcks, metadata.SettingMinISR, metadata.SettingRecovery,
+	metadata.SettingUncleanElection,
 }
 
 // PreviewGuarantees computes what AlterTopics with the same arguments would do to a topic's guarantees, if it accepts them. It returns nil
@@ -58,8 +59,15 @@ func (c *Client) PreviewGuarantees(ctx context.Context, topic string, set []Sett
 			return nil, err
 		}
 	}
-	replicas := topics[0].fewestReplicas()
-	return &GuaranteesChange{Before: guaranteesOf(before, replicas), After: guaranteesOf(after, replicas)}, nil
+	replicas, copiesBefore := topics[0].fewestReplicas(), topics[0].acksAllCopies()
+	copiesAfter := copiesBefore
+	setsMinAcks := slices.ContainsFunc(set, func(s Setting) bool { return s.Name == metadata.SettingMinAcks })
+	if setsMinAcks || after[metadata.SettingMinAcks] != before[metadata.SettingMinAcks] {
+		if copiesAfter, err = c.strictAcksOnce(ctx).acksAllCopies(after); err != nil {
+			return nil, err
+		}
+	}
+	return &GuaranteesChange{Before: guaranteesOf(before, replicas, copiesBefore), After: guaranteesOf(after, replicas, copiesAfter)}, nil
 }
 
 // guaranteeConfigs returns the values of a topic's guaranteeSettings, and the values that they would have if the topic did not set them.
@@ -107,10 +115,10 @@ func inheritedValue(cfg kmsg.DescribeConfigsResponseResourceConfig) string {
 	return ""
 }
 
-func guaranteesOf(configs map[string]string, replicas int) Guarantees {
+func guaranteesOf(configs map[string]string, replicas, acksAllCopies int) Guarantees {
 	t := Topic{Configs: configs}
 	g := Guarantees{Commit: commitOf(configs), MinISR: t.minISR()}
-	g.promise(g.MinISR, replicas, metadata.PartitionInfo{}, nil)
+	g.Promise = promiseOf(configs, replicas, metadata.PartitionInfo{AcksAllCopies: acksAllCopies}, nil)
 	return g
 }
 

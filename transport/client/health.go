@@ -331,6 +331,8 @@ func (p *Partition) underMinISR(minISR int) string {
 		return fmt.Sprintf("%s: %d of %d replicas alive, a commit needs %d", p, p.Live(), len(p.Present()), p.WriteQuorum())
 	case p.Info.Rule != metadata.RuleQuorum && len(p.InSync()) < minISR:
 		return fmt.Sprintf("%s: %d in sync, acks=all needs %d", p, len(p.InSync()), minISR)
+	case p.belowMinAcks(len(p.InSync())):
+		return fmt.Sprintf("%s: %d in sync, min.acks is %d", p, len(p.InSync()), p.Info.AcksAllCopies)
 	}
 	return ""
 }

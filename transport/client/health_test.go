@@ -18,6 +18,11 @@ func partition(number, leader int32, rule metadata.CommitRule, isr, offline []in
 	}
 }
 
+func withCopies(minAcks int, p Partition) Partition {
+	p.Info.AcksAllCopies = minAcks
+	return p
+}
+
 func TestHealthNamesEveryReason(t *testing.T) {
 	all, two, one := []int32{1, 2, 3}, []int32{1, 2}, []int32{1}
 	nodes := []Node{{ID: 1, State: dialect.NodeAlive}, {ID: 2, State: dialect.NodeDraining}, {ID: 3, State: dialect.NodeAlive}}
@@ -42,6 +47,10 @@ func TestHealthNamesEveryReason(t *testing.T) {
 			"orders/0: in sync 1 of 1,2,3"},
 		{"a quorum needs live replicas", 1, "", partition(0, 1, metadata.RuleQuorum, all, []int32{2, 3}), UnderMinISR,
 			"orders/0: 1 of 3 replicas alive, a commit needs 2"},
+		{"min.acks needs in-sync replicas", 1, "", withCopies(3, partition(0, 1, metadata.RuleQuorum, two, nil)), UnderMinISR,
+			"orders/0: 2 in sync, min.acks is 3"},
+		{"a majority satisfies min.acks", 1, "", withCopies(2, partition(0, 1, metadata.RuleQuorum, one, nil)), UnderReplicated,
+			"orders/0: in sync 1 of 1,2,3"},
 		{"another Kafka", 1, "", partition(0, 1, "", one, nil), UnderMinISR, "orders/0: 1 in sync, acks=all needs 2"},
 	} {
 		cluster := &Cluster{Controller: c.controller, Nodes: append([]Node(nil), nodes...)}

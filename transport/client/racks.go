@@ -91,7 +91,7 @@ func (t *Topic) rackRisks(racks promise.Racks) (risks []RackRisk) {
 			continue // Apache Kafka: min.insync.replicas is not in the view
 		}
 		replicas := p.Present()
-		needed := promise.CommitNeeds(p.Info.Rule, len(replicas), p.Info.MinISR)
+		needed := max(p.Info.AcksAllCopies, p.commitNeeds())
 		for _, rack := range racks.Critical(replicas, needed) {
 			stopped[rack] = append(stopped[rack], p)
 			if !racks.CanSpread(len(replicas), needed) {

@@ -103,7 +103,7 @@ func (c *Client) Safety(ctx context.Context, topic string, number int32, down []
 func factsOf(p *Partition, cluster *Cluster, reported *positions) promise.WhatIf {
 	facts := promise.WhatIf{
 		Rule: p.Info.Rule, Durability: p.Info.Durability, MinISR: p.Info.MinISR, Leader: p.Leader, LastLeader: p.Info.LastLeader,
-		Replicas: p.Present(), NewReplicas: p.Info.NewReplicas, ISR: p.ISR, ELR: p.ELR,
+		MinCopies: p.Info.AcksAllCopies, Replicas: p.Present(), NewReplicas: p.Info.NewReplicas, ISR: p.ISR, ELR: p.ELR,
 		LogStart: reported.logStart(p.Leader), HighWatermark: reported.highWatermark(p.Leader),
 	}
 	for _, n := range cluster.Nodes {

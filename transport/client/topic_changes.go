@@ -70,13 +70,14 @@ func (c *Client) CreateTopics(ctx context.Context, topics []NewTopic, opt Change
 		return nil, err
 	}
 	out := []TopicResult{}
+	strict := c.strictAcksOnce(ctx)
 	for i := range resp.Topics {
-		out = append(out, created(&resp.Topics[i]))
+		out = append(out, created(&resp.Topics[i], strict))
 	}
 	return out, nil
 }
 
-func created(t *kmsg.CreateTopicsResponseTopic) TopicResult {
+func created(t *kmsg.CreateTopicsResponseTopic, strict strictAcks) TopicResult {
 	settings := Topic{Configs: map[string]string{}}
 	for _, cfg := range t.Configs {
 		if cfg.Value != nil {
@@ -87,7 +88,10 @@ func created(t *kmsg.CreateTopicsResponseTopic) TopicResult {
 		Name: t.Topic, ID: changedID(t.TopicID), Partitions: max(t.NumPartitions, 0), Replication: max(t.ReplicationFactor, 0),
 		MinISR: settings.minISR(), Commit: commitOf(settings.Configs), Err: Refused(t.Topic, t.ErrorCode, t.ErrorMessage),
 	}
-	d.promise(d.MinISR, int(d.Replication), metadata.PartitionInfo{}, nil)
+	// The topic exists whether or not the metadata level can be read. Without it, its guarantees stay unknown.
+	if copies, err := strict.acksAllCopies(settings.Configs); err == nil {
+		d.Promise = promiseOf(settings.Configs, int(d.Replication), metadata.PartitionInfo{AcksAllCopies: copies}, nil)
+	}
 	return d
 }
 
