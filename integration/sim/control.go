@@ -35,9 +35,10 @@ type moveRequest struct {
 // newTerm lets another controller take over.
 func (w *World) newTerm() {
 	opt := control.Options{
-		Unclean: func(*metadata.Topic) bool { return false }, PreferredInterval: preferredInterval, HandoverPause: transferPause,
+		PreferredInterval: preferredInterval, HandoverPause: transferPause,
 		FailoverTimeout: failoverTimeout,
 	}
+	opt.Unclean = func(t *metadata.Topic) bool { return t.Configs[metadata.SettingUncleanElection] == "true" }
 	if w.Profile.KeepLeaders {
 		opt.PreferredInterval = 1 << 62
 	}

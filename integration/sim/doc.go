@@ -23,7 +23,7 @@
 //
 // Besides random schedules there are written ones (script.go): the adversarial scenarios of the protocol, TestS01 and following, and
 // planned changes of leaders. operations_test.go simulates balances and decommissions of many partitions, without logs.
-// shares_test.go simulates the leaders and the coordinator of a share group.
+// shares_test.go simulates the leaders and the coordinator of a share group. promise_test.go checks the statements of fsm/promise.
 //
 // Never decide here what the code under test decides: a copy would hide its faults.
 package sim

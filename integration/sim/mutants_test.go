@@ -38,7 +38,8 @@ const atLeastRandom = 42
 // countsAsRandom reports whether a mutant counts towards atLeastRandom.
 func countsAsRandom(name string) bool {
 	return !listed(slices.Concat(mutant.Transactions, mutant.FollowerReads, mutant.Imports,
-		mutant.Placement, mutant.Clocks, mutant.Reachability, mutant.Streams, mutant.Tiering, mutant.Shares, mutant.Repairs), name)
+		mutant.Placement, mutant.Clocks, mutant.Reachability, mutant.Streams, mutant.Tiering, mutant.Shares, mutant.Repairs,
+		mutant.Acks), name)
 }
 
 // The parts of the budget that the rounds before the last one get: one in so many.
@@ -70,7 +71,7 @@ func TestFindsEveryMutant(t *testing.T) {
 		t.Skip("run by make sim-mutants")
 	}
 	mutants := slices.Concat(mutant.Checks, mutant.Compaction, mutant.Groups, mutant.Transactions, mutant.FollowerReads, mutant.Imports,
-		mutant.Placement, mutant.Clocks, mutant.Reachability, mutant.Streams, mutant.Tiering, mutant.Shares, mutant.Repairs)
+		mutant.Placement, mutant.Clocks, mutant.Reachability, mutant.Streams, mutant.Tiering, mutant.Shares, mutant.Repairs, mutant.Acks)
 	if *sampleFlag > 0 {
 		rand.New(rand.NewPCG(*fromFlag, 0)).Shuffle(len(mutants), func(i, j int) { mutants[i], mutants[j] = mutants[j], mutants[i] })
 		mutants = mutants[:*sampleFlag]
@@ -169,7 +170,7 @@ func listed(rows []mutant.Mutant, name string) bool {
 }
 
 var (
-	failedTest = regexp.MustCompile(`--- FAIL: (TestS\d\d\w*)`)
+	failedTest = regexp.MustCompile(`--- FAIL: (TestS\d\d\w*|TestPromises\w*)`)
 	repeatWith = regexp.MustCompile(`repeat with: make sim SEED=(\d+) PROFILE="([^"]*)"`)
 )
 
@@ -199,6 +200,9 @@ func (h *hunt) search(m mutant.Mutant, f finding, budget time.Duration) finding 
 	}
 	if listed(mutant.Repairs, m.Name) { // most need damage in one particular batch
 		return h.directed(f, binary, `^TestS33`)
+	}
+	if listed(mutant.Acks, m.Name) { // the random schedules do not count copies
+		return h.directed(h.directed(f, binary, `^TestS23[01]_`), binary, `^TestPromises`)
 	}
 	if listed(mutant.Clocks, m.Name) { // the other schedules have one clock
 		return h.directed(f, binary, `^TestS95`)
