@@ -385,6 +385,9 @@ func (b *Broker) drain() {
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
 	began := time.Now()
+	if err := b.replicas.PrepareShutdown(ctx); err != nil {
+		b.log.Warn("resigning leadership although records that are not committed may be lost", "err", err)
+	}
 	err := b.session.drain(ctx)
 	if err == nil {
 		err = b.replicas.Shutdown(ctx)

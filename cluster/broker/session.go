@@ -81,6 +81,9 @@ type session struct {
 	woken   loop.Waker           // send a heartbeat now
 	drained chan struct{}        // closed when the controller responds with ShouldShutdown
 	once    sync.Once            // closes drained
+
+	// expectsTransfersUntil shortens the heartbeat interval after leadership transfers: the controller sends them in batches.
+	expectsTransfersUntil time.Time
 }
 
 func newSession(up *upstream, interval time.Duration, request func() (*kmsg.BrokerRegistrationRequest, error), log *slog.Logger) *session {
@@ -269,7 +272,11 @@ func (s *session) sendHeartbeat(ctx context.Context, r replicas) (next time.Dura
 	if resp.ShouldShutdown {
 		s.once.Do(func() { close(s.drained) })
 	}
-	return s.handleResponse(ackedHeartbeat{sent: sent, by: by, fenced: resp.IsFenced}, resp, r)
+	next, err = s.handleResponse(ackedHeartbeat{sent: sent, by: by, fenced: resp.IsFenced}, resp, r)
+	if time.Now().Before(s.expectsTransfersUntil) {
+		next = min(next, retryBackoff)
+	}
+	return next, err
 }
 
 // heartbeat builds the next request with the replicas' pending updates.
@@ -306,6 +313,9 @@ func (s *session) handleResponse(last ackedHeartbeat, resp *kmsg.BrokerHeartbeat
 		last.index = a.Index
 		s.last.Store(&last)
 		r.HandOver(a.Handovers)
+	}
+	if len(a.Handovers) > 0 {
+		s.expectsTransfersUntil = time.Now().Add(s.interval)
 	}
 	switch {
 	case len(s.wanted) == 0:

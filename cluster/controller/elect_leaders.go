@@ -2,6 +2,7 @@ package controller
 
 import (
 	"context"
+	"errors"
 	"fmt"
 	"maps"
 	"slices"
@@ -57,32 +58,42 @@ type electionRequest struct {
 	out     map[record.PartitionID]error
 }
 
+// transferRounds is how often a request tries a transfer. A change of the ISR, or the end of the leader's pause, rejects one.
+const transferRounds = 3
+
 // move makes the target of every partition its leader, by the partition's commit rule.
 func (e *electionRequest) move(ctx context.Context, partitions []record.PartitionID) {
-	requested := control.AskMove(e.c.Image(), partitions, e.replica)
-	maps.Copy(e.out, requested.Refused)
-	for _, p := range requested.Elect {
-		for i, err := range e.reconciler.propose(p) {
-			e.out[p.Items[i].Partition] = err
+	begun := map[record.PartitionID]*control.Move{}
+	for batch := range slices.Chunk(partitions, control.MaxTransfers) {
+		for range transferRounds {
+			requested := control.AskMove(e.c.Image(), batch, e.replica)
+			maps.Copy(e.out, requested.Refused)
+			e.propose(requested.Elect, begun)
+			e.reconciler.transfer(ctx, requested.Moves, func(proposals []*control.Proposal) { e.propose(proposals, begun) })
+			batch = slices.DeleteFunc(slices.Clone(batch), func(id record.PartitionID) bool {
+				return !errors.Is(e.out[id], metadata.ErrInvalidUpdate)
+			})
 		}
 	}
-	e.moveByQuorum(ctx, requested.Moves)
+	e.awaitMoves(ctx, begun)
 }
 
-// moveByQuorum waits until the targets are ready, starts elections that prefer them, and waits for their outcome.
-func (e *electionRequest) moveByQuorum(ctx context.Context, starts []control.Start) {
-	e.reconciler.awaitReady(ctx, slices.DeleteFunc(slices.Clone(starts), func(s control.Start) bool { return s.Leader == metadata.NoNode }))
-	begun := make(map[record.PartitionID]*control.Move, len(starts))
-	var open []record.PartitionID
-	for _, p := range e.reconciler.begin(starts) {
+// propose records the outcome of each election in out, and adds the moves that have begun under the quorum rule to begun.
+func (e *electionRequest) propose(proposals []*control.Proposal, begun map[record.PartitionID]*control.Move) {
+	for _, p := range proposals {
 		for i, err := range e.reconciler.propose(p) {
 			item := p.Items[i]
-			if e.out[item.Partition] = err; err == nil {
+			e.out[item.Partition] = err
+			if err == nil && item.Move != nil {
 				begun[item.Partition] = item.Move
-				open = append(open, item.Partition)
 			}
 		}
 	}
+}
+
+// awaitMoves waits for the elections that prefer the moves' targets, and records their outcome.
+func (e *electionRequest) awaitMoves(ctx context.Context, begun map[record.PartitionID]*control.Move) {
+	open := slices.Collect(maps.Keys(begun))
 	for _, id := range e.await(ctx, open, func(p *metadata.Partition) bool { return begun[p.ID].Over(p) }) {
 		e.out[id] = fmt.Errorf("%w: the election has not ended yet", metadata.ErrOutcomeUnknown)
 	}
@@ -178,10 +189,40 @@ func (k *reconciler) unforce(ids []record.PartitionID) {
 	k.planner.Unforce(ids)
 }
 
-func (k *reconciler) begin(starts []control.Start) []*control.Proposal {
+// transfer requests that leaders bring their transferees up to date. It passes each election to propose as soon as its transferee is
+// ready, so that no leader stays paused for another one. It passes the others when they have timed out or ctx ends.
+func (k *reconciler) transfer(ctx context.Context, starts []control.Start, propose func([]*control.Proposal)) {
+	if len(starts) == 0 {
+		return
+	}
 	k.mu.Lock()
-	defer k.mu.Unlock()
-	return k.planner.Begin(starts, time.Now())
+	transfers := k.planner.HandOver(starts, k.term.c.Image(), time.Now())
+	k.mu.Unlock()
+	ctx, cancel := context.WithDeadline(ctx, transfers[0].Deadline())
+	defer cancel()
+	begun := make([]bool, len(starts))
+	for {
+		timedOut := ctx.Err() != nil
+		k.mu.Lock()
+		var due []control.Start
+		for i, h := range transfers {
+			if !begun[i] && (h.Ready() || timedOut) {
+				begun[i] = true
+				due = append(due, starts[i])
+			}
+		}
+		proposals := k.planner.Begin(due, time.Now())
+		transferReady := k.transferReady
+		k.mu.Unlock()
+		propose(proposals)
+		if !slices.Contains(begun, false) {
+			return
+		}
+		select {
+		case <-transferReady:
+		case <-ctx.Done():
+		}
+	}
 }
 
 func (k *reconciler) missed(m *control.Move) string {

@@ -1,7 +1,6 @@
 package controller
 
 import (
-	"context"
 	"slices"
 	"sync"
 	"time"
@@ -254,32 +253,6 @@ func (k *reconciler) propose(p *control.Proposal) []error {
 		k.changed.Wake()
 	}
 	return errs
-}
-
-// awaitReady requests that leaders bring their transfer targets up to date, and waits for that up to control.TransferTimeout.
-func (k *reconciler) awaitReady(ctx context.Context, starts []control.Start) {
-	k.mu.Lock()
-	defer k.mu.Unlock()
-	requested := k.planner.HandOver(starts, k.term.c.Image(), time.Now())
-	defer k.planner.GiveUp(starts, requested)
-	t := time.NewTimer(control.TransferTimeout)
-	defer t.Stop()
-	for slices.ContainsFunc(requested, func(h *control.Transfer) bool { return !h.Ready() }) {
-		transferReady := k.transferReady
-		k.mu.Unlock()
-		over := false
-		select {
-		case <-transferReady:
-		case <-t.C:
-			over = true
-		case <-ctx.Done():
-			over = true
-		}
-		k.mu.Lock()
-		if over {
-			return
-		}
-	}
 }
 
 // logWaiting logs why a partition remains leaderless.

@@ -82,6 +82,7 @@ func (p *Partition) Append(b *appendRequest, now time.Time) (paused <-chan struc
 		err = partition.ErrNotLeader
 	}
 	if err != nil {
+		leader.OnAppendFailed()
 		p.reject(b, err)
 		if isProducerStateError(err) {
 			b.ack.result().LogStart = p.logStart()
@@ -108,6 +109,9 @@ func (p *Partition) admit(b *appendRequest, acks partition.Acks, now time.Time) 
 	if err == nil {
 		err = p.rec.CheckWriter(b.importEpoch())
 	}
+	if err == nil && p.transfer != nil {
+		return nil, 0, p.transfer.done
+	}
 	if err == nil {
 		err = p.mayAppend(acks, b.ack.internal != nil, now)
 	}
@@ -118,13 +122,12 @@ func (p *Partition) admit(b *appendRequest, acks partition.Acks, now time.Time) 
 	case err != nil:
 		p.reject(b, err)
 		return nil, 0, nil
-	case p.transfer != nil:
-		return nil, 0, p.transfer.done
 	case b.ack.internal != nil && p.internalPending >= maxInternalAppends:
 		p.reject(b, ErrTooManyAppends)
 		return nil, 0, nil
 	}
 	p.activeTracker(now).Writing(now)
+	l.OnAdmitted()
 	return l, l.Epoch(), nil
 }
 

@@ -71,6 +71,7 @@
 //	err := m.Start(ctx, image, replica.Registration{BrokerEpoch: …, Class: …}, found)
 //	dir.Registered()
 //	for each published delta: m.Apply(image, delta)            // one goroutine, in order, from the image of Start on
+//	m.PrepareShutdown(ctx)
 //	m.Shutdown(ctx)                                            // after requesting a controlled shutdown
 //	m.Close()
 //	dir.CloseClean(ctx)

@@ -31,6 +31,7 @@ type Manager struct {
 	requests atomic.Int64
 
 	expiredAt atomic.Pointer[time.Time] // nil unless the session is expired; see SetSessionExpired
+	stopping  atomic.Bool               // see PrepareShutdown
 	diskCalls diskCalls
 
 	reconcileMu sync.Mutex // serialises metadata updates; taken before all other locks

@@ -63,6 +63,8 @@ type node interface {
 	countISRChange(by int)
 	// orphansFound reports that a leader may have orphaned transactions.
 	orphansFound()
+	// isStopping reports whether Manager.PrepareShutdown was called.
+	isStopping() bool
 	// resigned reports that a partition stopped leading.
 	resigned()
 	// call runs a function outside of all locks, after those of earlier calls.
@@ -197,7 +199,10 @@ func (p *Partition) apply(e partition.Effects) {
 	for _, id := range e.Forgotten {
 		p.invalidatePosition(id)
 	}
-	p.reportTransferReady()
+	if e.Ready != nil {
+		p.node.ready(*e.Ready)
+	}
+	p.updatePause()
 	if !p.watched && p.leader.NeedsTick(p.node.brokers(), p.log) {
 		p.watched = true
 		p.node.watch(p)

@@ -222,6 +222,9 @@ func (p *Partition) maybeFlush() {
 func (p *Partition) becomeLeader(rec *metadata.Partition, epochStart int64, now time.Time) {
 	l, e := partition.NewLeader(p.me, p.be, rec, epochStart, p.node.brokers(), p.log, p.opt, now)
 	p.leader = l
+	if p.node.isStopping() {
+		l.BeginShutdown(time.Time{})
+	}
 	p.log.SetHighWatermark(l.HighWatermark())
 	p.log.SetSafePoint(l.SafePoint(p.log))
 	p.apply(e)
@@ -244,7 +247,7 @@ func (p *Partition) stepDown(to partition.Role) {
 			p.acks.steady.Interrupt(p.node.now(), leaderView{p})
 		}
 		p.leader = nil
-		p.endTransfer()
+		p.updatePause()
 		p.node.resigned()
 	}
 	p.role = to

@@ -3,9 +3,63 @@ package replica
 import (
 	"context"
 	"fmt"
+	"slices"
+	"time"
 
+	"cordwood/cluster/loop"
 	"cordwood/fsm/partition"
 )
+
+const (
+	shutdownPause     = time.Second            // how long a leader that is ready keeps appends paused for the controller
+	shutdownStall     = 800 * time.Millisecond // how long a stopping node waits for followers that make no progress
+	shutdownCatchUp   = 5 * time.Second        // how long it waits for followers that do
+	shutdownPollEvery = 2 * time.Millisecond
+)
+
+// PrepareShutdown pauses the appends of all partitions that this node leads, and waits until the replicas that may succeed it have all
+// records. From then on it acknowledges only committed writes. Call it before requesting a controlled shutdown, which replaces the
+// leaders at once. It returns an error if it has given up on some followers; the shutdown may then lose uncommitted records.
+func (m *Manager) PrepareShutdown(ctx context.Context) error {
+	m.stopping.Store(true)
+	ctx, cancel := context.WithTimeout(ctx, shutdownCatchUp)
+	defer cancel()
+	waiting := m.all()
+	var lastLag int64
+	lastProgress := m.now()
+	for {
+		var lag int64
+		waiting = slices.DeleteFunc(waiting, func(p *Partition) bool {
+			behind := p.prepareShutdown()
+			lag += behind
+			return behind == 0
+		})
+		if len(waiting) == 0 {
+			return nil
+		}
+		if lag != lastLag {
+			lastLag, lastProgress = lag, m.now()
+		}
+		if m.now().Sub(lastProgress) >= shutdownStall || !loop.Sleep(ctx, shutdownPollEvery) {
+			return fmt.Errorf("followers of %d partitions, such as %s-%d, have not caught up", len(waiting), waiting[0].topic,
+				waiting[0].id.Partition)
+		}
+	}
+}
+
+// prepareShutdown begins or extends the pause of a leader, and returns how many records its successors lack.
+func (p *Partition) prepareShutdown() (lag int64) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.leader == nil {
+		return 0
+	}
+	p.leader.BeginShutdown(p.node.now().Add(shutdownPause))
+	p.apply(partition.Effects{})
+	return p.leader.ShutdownLag(p.node.brokers(), p.log)
+}
+
+func (m *Manager) isStopping() bool { return m.stopping.Load() }
 
 // Shutdown returns when this node leads no partition, or with ctx's error. The broker must request a controlled shutdown first, and
 // keep calling Apply.

@@ -19,7 +19,6 @@ import (
 type Steps struct {
 	*Manager
 	sessions map[*fetcher]*session
-	pauses   []stepPause
 }
 
 // NewSteps returns a manager that is driven by hand. It never calls Options.Controller and Options.Dial.
@@ -44,7 +43,6 @@ func (s *Steps) Begin(image *metadata.Image, reg Registration, found logstore.In
 
 // Tick runs timeouts and retries.
 func (s *Steps) Tick() {
-	s.resume()
 	s.tick()
 	s.collectSteadyLatency()
 	s.retryReconcile()
@@ -203,34 +201,11 @@ func (s *Steps) CallStep() bool { return s.calls.step() }
 // CleanStep compacts the log that needs it most, as the cleaner does, and returns it; nil if none does. See Dir.CleanNext for pace.
 func (s *Steps) CleanStep(pace func(bytes int) error) *logstore.Log { return s.cleanNext(pace) }
 
-// stepPause is a leader's pause for the transferee.
-type stepPause struct {
-	p     *Partition
-	h     *transfer
-	until time.Time
-}
-
-// HandOver is that of the manager; the pauses end with Tick.
-func (s *Steps) HandOver(items []metadata.LeaderTransfer) {
-	for _, h := range items {
-		if p := s.find(h.Partition); p != nil {
-			if paused := p.Pause(h); paused != nil {
-				s.pauses = append(s.pauses, stepPause{p, paused, s.now().Add(time.Duration(h.PauseMS) * time.Millisecond)})
-			}
-		}
+// ShutdownStep is one round of PrepareShutdown. It returns how many records the successors of this node's leaders lack.
+func (s *Steps) ShutdownStep() (lag int64) {
+	s.stopping.Store(true)
+	for _, p := range s.all() {
+		lag += p.prepareShutdown()
 	}
+	return lag
 }
-
-// resume ends the pauses that have timed out.
-func (s *Steps) resume() {
-	s.pauses = slices.DeleteFunc(s.pauses, func(x stepPause) bool {
-		expired := !s.now().Before(x.until)
-		if expired {
-			x.p.resume(x.h)
-		}
-		return expired
-	})
-}
-
-// Paused reports whether this replica leads and its appends wait for a leadership transfer: Produce would block.
-func (p *Partition) Paused() bool { return p.transfer != nil }

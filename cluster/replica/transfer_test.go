@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"context"
 	"testing"
 	"time"
 
@@ -11,9 +12,22 @@ import (
 	"cordwood/logstore/record"
 )
 
-// beginTransfer begins a handover of the leader's epoch.
+const transferPause = time.Second
+
+// beginTransfer begins a transfer of the leader's epoch.
 func (w *world) beginTransfer(leader, to int32) *transfer {
-	return w.nodes[leader].part().Pause(metadata.LeaderTransfer{Partition: w.head().ID, LeaderEpoch: w.head().LeaderEpoch, To: to})
+	return w.nodes[leader].part().Pause(w.transferTo(to))
+}
+
+func (w *world) transferTo(to int32) metadata.LeaderTransfer {
+	return metadata.LeaderTransfer{Partition: w.head().ID, LeaderEpoch: w.head().LeaderEpoch, To: to, PauseMS: int32(transferPause.Milliseconds())}
+}
+
+// readyFor returns the report of a transfer that is ready in the current partition epoch.
+func (w *world) readyFor(to int32) []metadata.LeaderTransfer {
+	h := w.transferTo(to)
+	h.PartitionEpoch = new(w.head().PartitionEpoch)
+	return []metadata.LeaderTransfer{h}
 }
 
 // isOver reports whether a pause has ended.
@@ -47,29 +61,24 @@ func TestLeadershipTransferPausesAppends(t *testing.T) {
 	require.NoError(t, mustRespond(t, a.produce(1, newBatch(1))).Err)
 	h := w.beginTransfer(1, 3)
 	require.NotNil(t, h)
-	require.Nil(t, w.beginTransfer(1, 2), "one at a time")
 	require.True(t, a.pauses(newBatch(2)))
 	b.round(1)
 	b.round(1)
-	require.False(t, h.reported, "another one has everything")
+	require.Empty(t, a.m.DrainSession().Ready, "another one has everything")
 	c.round(1)
-	require.False(t, h.reported, "it was sent everything, and has not acknowledged it")
+	require.Empty(t, a.m.DrainSession().Ready, "it was sent everything, and has not acknowledged it")
 	c.round(1)
-	require.True(t, h.reported)
 	require.True(t, a.pauses(newBatch(2)), "until it is deposed")
 	require.EqualValues(t, 1, a.part().log.EndOffset())
 
-	a.part().resume(h)
-	require.True(t, h.isOver())
-	require.NoError(t, mustRespond(t, a.produce(1, newBatch(2))).Err)
-	a.part().resume(h) // its timer comes late
-
-	c.round(1)
-	c.round(1)
-	h = w.beginTransfer(1, 3)
-	require.Equal(t, []metadata.LeaderTransfer{h.LeaderTransfer}, a.m.DrainSession().Ready, "it has everything already")
-	c.round(1)
+	require.Same(t, h, w.beginTransfer(1, 2), "another transferee takes over the pause")
+	require.Equal(t, w.readyFor(2), a.m.DrainSession().Ready, "it has everything already")
+	a.part().Tick()
 	require.Empty(t, a.m.DrainSession().Ready, "reported once")
+	require.NoError(t, w.do(&metadata.SetMinISR{Partition: w.head().ID, PartitionEpoch: w.head().PartitionEpoch, MinISR: 2}).Err)
+	require.NoError(t, a.apply())
+	require.Equal(t, w.readyFor(2), a.m.DrainSession().Ready, "and again in the next partition epoch")
+
 	w.fence(1)
 	require.False(t, h.isOver())
 	a.replay(100)
@@ -83,12 +92,32 @@ func TestLeadershipTransferEndsByItself(t *testing.T) {
 	w.createAs(metadata.RuleQuorum, metadata.DurabilityMemory, 1, 1, 2)
 	w.replayAll()
 	a := w.nodes[1]
-	h := metadata.LeaderTransfer{Partition: w.head().ID, LeaderEpoch: w.head().LeaderEpoch - 1, To: 2, PauseMS: 50}
-	a.m.HandOver([]metadata.LeaderTransfer{h, {}})
+	stale := w.transferTo(2)
+	stale.LeaderEpoch--
+	a.m.HandOver([]metadata.LeaderTransfer{stale, {}})
 	require.False(t, a.pauses(newBatch(1)), "another epoch's leader is meant")
-	h.LeaderEpoch++
-	began := time.Now()
-	a.m.HandOver([]metadata.LeaderTransfer{h})
+	h := w.beginTransfer(1, 2)
+	w.now = w.now.Add(transferPause - 1)
+	a.m.tick()
+	require.False(t, h.isOver())
+	w.now = w.now.Add(1)
+	a.m.tick()
+	require.True(t, h.isOver())
 	require.NoError(t, mustRespond(t, a.produce(1, newBatch(2))).Err)
-	require.GreaterOrEqual(t, time.Since(began), 50*time.Millisecond)
+}
+
+func TestPrepareShutdownGivesUpOnAHungFollower(t *testing.T) {
+	w := newWorld(t, 1, 2)
+	w.create(1, 1, 2)
+	w.replayAll()
+	a, b := w.nodes[1], w.nodes[2]
+	require.NoError(t, mustRespond(t, a.produce(1, newBatch(1))).Err)
+	ctx, cancel := context.WithCancel(t.Context())
+	cancel()
+	require.ErrorContains(t, a.m.PrepareShutdown(ctx), "followers of 1 partitions")
+	for range 3 {
+		b.round(1)
+	}
+	require.NoError(t, a.m.PrepareShutdown(ctx))
+	require.True(t, a.pauses(newBatch(2)))
 }

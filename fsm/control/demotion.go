@@ -80,13 +80,8 @@ func (l *planner) planDemotions() {
 				l.replaceUnreachable(p)
 				continue
 			}
-			target := l.replacementLeader(p)
-			switch {
-			case target == metadata.NoNode:
-			case p.Rule.ElectBy() == metadata.RuleQuorum:
-				l.moveByQuorum(p, target)
-			default:
-				l.demotions = append(l.demotions, election(p, target))
+			if target := l.replacementLeader(p); target != metadata.NoNode {
+				l.planMove(p, target, KindRelieved)
 			}
 		}
 	}
@@ -98,8 +93,7 @@ func (l *planner) replacementLeader(p *metadata.Partition) int32 {
 		if l.isDemoted(id) || !slices.Contains(p.ISR, id) {
 			continue
 		}
-		if p.Rule.ElectBy() == metadata.RuleQuorum && checkMove(p, id, l.image.Broker) == nil ||
-			metadata.CheckCandidate(p, id, l.image.Broker) == nil {
+		if checkTransferee(p, id, l.image.Broker) == nil {
 			return id
 		}
 	}

@@ -10,26 +10,25 @@ import (
 
 func TestMovesLeadershipFromFullDiskToReplicaWithFreeSpace(t *testing.T) {
 	w := newPlanWorld(t, metadata.RecoverWaitAll, 1, 2, 3)
-	require.Empty(t, w.plan().demotions)
+	require.Empty(t, w.plan().transferees)
 	w.full(1, 2)
 	p := w.plan()
-	require.Len(t, p.demotions, 1)
-	require.Equal(t, int32(3), p.demotions[0].Leader, "2 has no room either")
+	require.Len(t, p.transferees, 1)
+	require.Equal(t, int32(3), p.transferees[0].Target, "2 has no room either")
 	w.isr(1, 2)
-	require.Empty(t, w.plan().demotions, "nobody else is in sync")
+	require.Empty(t, w.plan().transferees, "nobody else is in sync")
 	delete(w.duties.full, 2)
 	p = w.plan()
-	require.Equal(t, int32(2), p.demotions[0].Leader)
-	w.apply(&metadata.Elect{Elections: p.demotions})
+	require.Equal(t, int32(2), p.transferees[0].Target)
+	w.transfer(p.transferees)
 	require.Equal(t, int32(2), w.partition().Leader)
 	p = w.plan()
-	require.Empty(t, p.demotions)
-	require.Empty(t, p.preferredElections, "the preferred replica has no room")
+	require.Empty(t, p.transferees, "the preferred replica has no room")
 	delete(w.duties.full, 1)
-	require.Len(t, w.plan().preferredElections, 1, "it has room again")
+	require.Len(t, w.plan().transferees, 1, "it has room again")
 	w.full(2)
 	w.fence(1)
-	require.Empty(t, w.plan().demotions)
+	require.Empty(t, w.plan().transferees)
 }
 
 func TestFullLeaderTransfersLeadershipUnderQuorumRule(t *testing.T) {
@@ -37,7 +36,6 @@ func TestFullLeaderTransfersLeadershipUnderQuorumRule(t *testing.T) {
 	w.full(1)
 	w.duties.flaps[w.id] = flap{tries: 1, at: w.now} // it refuses records: there is nothing to wait for
 	p := w.plan()
-	require.Empty(t, p.demotions)
 	require.Len(t, p.transferees, 1)
 	require.Equal(t, int32(2), p.transferees[0].Target)
 	w.duties.moveBackoff[w.id] = moveBackoff{tries: 1, until: w.now.Add(1)}
@@ -54,7 +52,7 @@ func TestForgetsFullDiskOfPreviousProcess(t *testing.T) {
 	say := func(id int32, epoch int64, full bool) bool {
 		return d.NoteFull(metadata.BrokerEpoch{ID: id, Epoch: epoch}, full)
 	}
-	planned := func() int { return len(d.Next(w.state.Image(), w.now).Proposals) }
+	planned := func() int { return len(d.Next(w.state.Image(), w.now).Successors) }
 	require.True(t, say(1, w.epoch[1], true))
 	require.False(t, say(1, w.epoch[1], true), "no news")
 	require.Equal(t, 1, planned())
@@ -75,14 +73,13 @@ func TestDrainedNodeLeadsNothingUntilItRestarts(t *testing.T) {
 	require.True(t, w.duties.NoteDrained(one, true))
 	require.False(t, w.duties.NoteDrained(one, true), "no news")
 	p := w.plan()
-	require.Len(t, p.demotions, 1)
-	require.Equal(t, int32(2), p.demotions[0].Leader)
-	w.apply(&metadata.Elect{Elections: p.demotions})
+	require.Len(t, p.transferees, 1)
+	require.Equal(t, int32(2), p.transferees[0].Target)
+	w.transfer(p.transferees)
 	p = w.plan()
-	require.Empty(t, p.demotions)
-	require.Empty(t, p.preferredElections, "the preferred replica is drained")
+	require.Empty(t, p.transferees, "the preferred replica is drained")
 	w.comeBack(1)
 	w.isr(1, 2, 3)
 	w.duties.prune(w.state.Image(), w.now)
-	require.Len(t, w.plan().preferredElections, 1, "another process speaks for the node now")
+	require.Len(t, w.plan().transferees, 1, "another process speaks for the node now")
 }

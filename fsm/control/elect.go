@@ -10,8 +10,8 @@ import (
 // ElectionPlan is the plan for an ElectLeaders request: per partition an error, an election or a leadership transfer.
 type ElectionPlan struct {
 	Refused map[record.PartitionID]error
-	Elect   []*Proposal // under the ISR rule
-	Moves   []Start     // under the quorum rule: HandOver if there is a leader, then Begin
+	Elect   []*Proposal // under the ISR rule, where there is no leader
+	Moves   []Start     // HandOver, then Begin
 }
 
 // AskMove validates and plans a request to elect replica; metadata.NoNode means each partition's preferred replica.
@@ -28,21 +28,16 @@ func AskMove(image *metadata.Image, partitions []record.PartitionID, replica int
 		if target == metadata.NoNode {
 			target = p.Replicas[0]
 		}
-		var err error
+		err := checkTransferee(p, target, image.Broker)
 		switch {
 		case p.Leader == target:
-			err = fmt.Errorf("%w: node %d leads", metadata.ErrElectionNotNeeded, target)
-		case p.Rule.ElectBy() == metadata.RuleQuorum:
-			if err = checkMove(p, target, image.Broker); err == nil {
-				a.Moves = append(a.Moves, start(p, target))
-			}
-		default:
-			if err = metadata.CheckCandidate(p, target, image.Broker); err == nil {
-				inSync = append(inSync, election(p, target))
-			}
-		}
-		if err != nil {
+			a.Refused[id] = fmt.Errorf("%w: node %d leads", metadata.ErrElectionNotNeeded, target)
+		case err != nil:
 			a.Refused[id] = err
+		case p.Leader == metadata.NoNode && p.Rule.ElectBy() == metadata.RuleISR:
+			inSync = append(inSync, election(p, target))
+		default:
+			a.Moves = append(a.Moves, start(p, target))
 		}
 	}
 	a.Elect = elect(KindPreferred, inSync)

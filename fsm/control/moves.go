@@ -1,6 +1,7 @@
 package control
 
 import (
+	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -38,23 +39,29 @@ type Move struct {
 	missReason string        // why the target was not elected
 }
 
-// Start is a request to begin a Move.
+// Start is a request to move a partition's leadership. Under the quorum rule it begins a Move; under the ISR rule it is one election.
 type Start struct {
 	metadata.ElectionStart
 	Target int32
 
-	automatic bool // started by the controller, not an operator
+	byISR          bool
+	partitionEpoch int32 // when it was planned
+	kind           Kind  // of the election under the ISR rule
+	automatic      bool  // started by the controller, not an operator
 }
 
 // start returns a Start that is conditional on p's leader and leader epoch.
 func start(p *metadata.Partition, target int32) Start {
-	return Start{ElectionStart: metadata.ElectionStart{Partition: p.ID, LeaderEpoch: p.LeaderEpoch, Leader: p.Leader}, Target: target}
+	return Start{
+		ElectionStart: metadata.ElectionStart{Partition: p.ID, LeaderEpoch: p.LeaderEpoch, Leader: p.Leader}, Target: target,
+		byISR: p.Rule.ElectBy() == metadata.RuleISR, partitionEpoch: p.PartitionEpoch, kind: KindPreferred,
+	}
 }
 
 // automaticStart is start for a move that the controller initiates.
-func automaticStart(p *metadata.Partition, target int32) Start {
+func automaticStart(p *metadata.Partition, target int32, kind Kind) Start {
 	s := start(p, target)
-	s.automatic = true
+	s.automatic, s.kind = true, kind
 	return s
 }
 
@@ -95,15 +102,12 @@ func (l *planner) preferred(p *metadata.Partition) {
 	if operatorChose || l.isDemoted(p.Replicas[0]) {
 		return
 	}
-	if p.Rule.ElectBy() == metadata.RuleQuorum {
-		if f, flapped := l.flaps[p.ID]; !flapped || l.now.Sub(f.at) >= flapResetAfter {
-			l.moveByQuorum(p, p.Replicas[0])
-		}
+	f, flapped := l.flaps[p.ID]
+	unstable := flapped && l.now.Sub(f.at) < flapResetAfter
+	if unstable && p.Rule.ElectBy() == metadata.RuleQuorum {
 		return
 	}
-	if x := metadata.PreferredMove(p, l.image.Broker); x != metadata.NoNode {
-		l.preferredElections = append(l.preferredElections, election(p, x))
-	}
+	l.planMove(p, p.Replicas[0], KindPreferred)
 }
 
 // MisplacedLeaders counts the partitions whose leadership has yet to move to the preferred replica.
@@ -124,21 +128,42 @@ func (d *Reconciler) MisplacedLeaders(image *metadata.Image) (n int) {
 // ReleaseLeaders lets the leaderships that operators have placed by hand return to the preferred replicas.
 func (d *Reconciler) ReleaseLeaders() { clear(d.pinned) }
 
-// moveByQuorum plans a transfer if it is valid and the partition is not backing off.
-func (l *planner) moveByQuorum(p *metadata.Partition, target int32) {
-	if l.moves[p.ID] == nil && l.transfers[p.ID] == nil && !l.now.Before(l.moveBackoff[p.ID].until) &&
-		checkMove(p, target, l.image.Broker) == nil {
-		l.candidates = append(l.candidates, automaticStart(p, target))
+// planMove plans a transfer if it is valid and the partition is not backing off. Under the ISR rule a demoted leader never does, because
+// its transfer ends with an election in any case.
+func (l *planner) planMove(p *metadata.Partition, target int32, kind Kind) {
+	if l.moves[p.ID] != nil || l.transfers[p.ID] != nil || checkTransferee(p, target, l.image.Broker) != nil {
+		return
+	}
+	s := automaticStart(p, target, kind)
+	mustMove := s.byISR && kind == KindRelieved
+	if mustMove || !l.now.Before(l.moveBackoff[p.ID].until) {
+		l.candidates = append(l.candidates, s)
 	}
 }
 
-// limitMoves applies the maxMoves limit to the candidates.
+// limitMoves chooses among the candidates: up to maxMoves in progress under the quorum rule, and MaxTransfers under the ISR rule, where
+// a partition is never without a leader.
 func (l *planner) limitMoves() {
 	slices.SortStableFunc(l.candidates, compareStarts)
-	all := slices.CompactFunc(l.candidates, func(a, b Start) bool { return a.Partition == b.Partition })
-	slots := max(0, maxMoves-len(l.moves)-len(l.transfers))
-	l.more = len(all) > slots
-	l.transferees = all[:min(len(all), slots)]
+	quorumSlots, isrSlots := maxMoves-len(l.moves), MaxTransfers
+	slotsOf := func(s Start) *int {
+		if s.byISR {
+			return &isrSlots
+		}
+		return &quorumSlots
+	}
+	for _, h := range l.transfers {
+		*slotsOf(h.start)--
+	}
+	for _, s := range slices.CompactFunc(l.candidates, func(a, b Start) bool { return a.Partition == b.Partition }) {
+		slots := slotsOf(s)
+		if *slots <= 0 {
+			l.more = true
+			continue
+		}
+		*slots--
+		l.transferees = append(l.transferees, s)
+	}
 }
 
 // Over reports whether the election that the move began has ended. The caller handles deleted partitions.
@@ -234,18 +259,36 @@ func (l *planner) majorityMayVote(p *metadata.Partition, reports []metadata.Repl
 	})
 }
 
-// Begin returns the proposals that start transfers. It records the moves first, because the next pass must see them. Pass each result
-// to Done.
+// Begin returns the proposals that end the leaders' epochs. One whose transfer is ready is conditional on the partition epoch of that
+// report. It records the moves first, because the next pass must see them. Pass each result to Done.
 func (d *Reconciler) Begin(starts []Start, now time.Time) []*Proposal {
-	moves := make([]*Move, len(starts))
-	for i, s := range starts {
-		moves[i] = &Move{
+	elections := map[Kind][]metadata.Election{}
+	var byQuorum []Start
+	var moves []*Move
+	for _, s := range starts {
+		var readyPE *int32
+		if h := d.transfers[s.Partition]; h.prepares(s) {
+			readyPE = h.readyPE
+		}
+		delete(d.transfers, s.Partition)
+		if s.byISR {
+			elections[s.kind] = append(elections[s.kind], metadata.Election{
+				Partition: s.Partition, LeaderEpoch: s.LeaderEpoch, PartitionEpoch: *cmp.Or(readyPE, &s.partitionEpoch), Leader: s.Target,
+			})
+			continue
+		}
+		if d.level >= metadata.AcksLevel {
+			s.PartitionEpoch = readyPE
+		}
+		m := &Move{
 			Target: s.Target, epoch: s.LeaderEpoch + 1, proposedAt: now, travel: reportRoundTrips * d.roundTrip, automatic: s.automatic,
 		}
-		d.moves[s.Partition] = moves[i]
-		delete(d.transfers, s.Partition)
+		d.moves[s.Partition] = m
+		byQuorum = append(byQuorum, s)
+		moves = append(moves, m)
 	}
-	return beginMoves(starts, moves)
+	return slices.Concat(
+		elect(KindRelieved, elections[KindRelieved]), elect(KindPreferred, elections[KindPreferred]), beginMoves(byQuorum, moves))
 }
 
 // pruneMoves drops finished moves, and backs off after automatic ones that missed their target.

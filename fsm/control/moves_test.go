@@ -56,16 +56,12 @@ func TestMovesBackOnlyToReplicaInSyncUnderQuorumRule(t *testing.T) {
 	require.Empty(t, p.ready, "its leader makes it ready first")
 	require.False(t, p.more)
 	require.Equal(t, int32(1), p.transferees[0].Target)
-	h := &Transfer{target: 1, epoch: w.partition().LeaderEpoch, deadline: w.now.Add(time.Second), automatic: true}
-	w.duties.transfers[w.id] = h
+	h := w.duties.HandOver(p.transferees, w.state.Image(), w.now)[0]
 	p = w.plan()
 	require.Empty(t, p.ready)
 	require.Empty(t, p.transferees, "it is asked once")
 	require.Equal(t, h.deadline, p.requeue)
 	h.ready = true
-	h.epoch++
-	require.Empty(t, w.plan().ready, "another leader's word")
-	h.epoch--
 	p = w.plan()
 	require.Len(t, p.ready, 1)
 	require.Equal(t, int32(1), p.ready[0].Target)

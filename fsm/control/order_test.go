@@ -43,7 +43,7 @@ func TestPlanDoesNotDependOnMapOrder(t *testing.T) {
 			if first == nil {
 				first = l
 			}
-			require.NotZero(t, len(l.preferredElections)+len(l.transferees), rule)
+			require.NotZero(t, len(l.transferees), rule)
 			require.Equal(t, first.draft, l.draft, rule)
 		}
 	}

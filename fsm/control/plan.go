@@ -23,24 +23,23 @@ type planner struct {
 
 // draft accumulates the output of a pass.
 type draft struct {
-	elect              []metadata.Election
-	reported           []reportedElection
-	unsafeElect        []metadata.UnsafeElection
-	cancel             []metadata.Reassignment        // reassignments that block an election
-	joint              []metadata.JointEntry          // reassignments whose observers are complete
-	reassign           []metadata.Reassignment        // more replicas for internal topics
-	alter              []metadata.TopicConfigChange   // config upgrades of internal topics
-	demotions          []metadata.Election            // moves away from demoted leaders, under the ISR rule
-	depose             []metadata.ElectionStart       // unreachable leaders, under the quorum rule
-	preferredElections []metadata.Election            // moves to the preferred replica, under the ISR rule
-	candidates         []Start                        // moves under the quorum rule that are possible, in no order
-	transferees        []Start                        // candidates within the limit; their targets must catch up first
-	ready              []Start                        // moves whose transferee is ready
-	more               bool                           // further moves wait until those in progress have ended
-	reportRequests     map[int32][]record.PartitionID // reports that brokers should send
-	waitReasons        map[record.PartitionID]string  // why a partition without any safe candidate has no leader
-	pendingReasons     map[record.PartitionID]string  // why one with a safe candidate has none: reported only if it lasts
-	requeue            time.Time                      // time of the next pass; zero if none
+	elect          []metadata.Election
+	reported       []reportedElection
+	unsafeElect    []metadata.UnsafeElection
+	cancel         []metadata.Reassignment        // reassignments that block an election
+	joint          []metadata.JointEntry          // reassignments whose observers are complete
+	reassign       []metadata.Reassignment        // more replicas for internal topics
+	alter          []metadata.TopicConfigChange   // config upgrades of internal topics
+	demotions      []metadata.Election            // replacements of unreachable leaders, under the ISR rule
+	depose         []metadata.ElectionStart       // unreachable leaders, under the quorum rule
+	candidates     []Start                        // moves of leadership that are possible, in no order
+	transferees    []Start                        // candidates within the limit; their targets must catch up first
+	ready          []Start                        // moves whose transferee is ready
+	more           bool                           // further moves wait until those in progress have ended
+	reportRequests map[int32][]record.PartitionID // reports that brokers should send
+	waitReasons    map[record.PartitionID]string  // why a partition without any safe candidate has no leader
+	pendingReasons map[record.PartitionID]string  // why one with a safe candidate has none: reported only if it lasts
+	requeue        time.Time                      // time of the next pass; zero if none
 }
 
 func (d *Reconciler) newPlanner(image *metadata.Image, now time.Time) *planner {
@@ -94,7 +93,6 @@ func (l *planner) plan() {
 
 // sort makes the plan independent of map order.
 func (l *planner) sort() {
-	slices.SortFunc(l.preferredElections, func(a, b metadata.Election) int { return metadata.ComparePartitions(a.Partition, b.Partition) })
 	slices.SortFunc(l.joint, func(a, b metadata.JointEntry) int { return metadata.ComparePartitions(a.Partition, b.Partition) })
 	slices.SortFunc(l.ready, compareStarts)
 }

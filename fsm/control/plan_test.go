@@ -113,15 +113,15 @@ func TestMovesBackOnlyToReplicaInSyncUnderISRRule(t *testing.T) {
 	require.Equal(t, int32(2), w.partition().Leader)
 	w.comeBack(1)
 	p := w.plan()
-	require.Empty(t, p.preferredElections, "not in sync")
+	require.Empty(t, p.transferees, "not in sync")
 	require.NotEmpty(t, w.duties.moved, "it is looked at again")
 	w.isr(2, 1)
 	w.rebalanceDue = false
-	require.Empty(t, w.plan().preferredElections, "not before its time")
+	require.Empty(t, w.plan().transferees, "not before its time")
 	w.rebalanceDue = true
 	p = w.plan()
-	require.Len(t, p.preferredElections, 1)
-	w.apply(&metadata.Elect{Elections: p.preferredElections})
+	require.Len(t, p.transferees, 1)
+	w.transfer(p.transferees)
 	require.Equal(t, int32(1), w.partition().Leader)
 }
 
@@ -131,13 +131,13 @@ func TestPlanDuringAnOperatorsElectionDoesNotUndoIt(t *testing.T) {
 	before := w.state.Image()
 	w.duties.BeginChoice(ids)
 	w.apply(&metadata.Elect{Elections: []metadata.Election{election(w.partition(), 2)}})
-	require.Empty(t, w.plan().preferredElections, "the election is applied, but the request has not ended")
+	require.Empty(t, w.plan().transferees, "the election is applied, but the request has not ended")
 	w.duties.Hold(w.partition())
 	w.duties.EndChoice(ids)
 	w.duties.pruneMoves(before, w.now)
-	require.Empty(t, w.plan().preferredElections, "an image from before the election must not release the leader")
+	require.Empty(t, w.plan().transferees, "an image from before the election must not release the leader")
 	w.duties.ReleaseLeaders()
-	require.Len(t, w.plan().preferredElections, 1)
+	require.Len(t, w.plan().transferees, 1)
 }
 
 func TestOfflinePartitionWaitsForCompleteReplica(t *testing.T) {

@@ -92,7 +92,6 @@ func (d *draft) proposals() []*Proposal {
 			return &metadata.BeginElection{Elections: items}
 		}),
 		elect(KindRelieved, d.demotions),
-		elect(KindPreferred, d.preferredElections),
 	)
 }
 
@@ -137,7 +136,8 @@ func (d *Reconciler) Done(p *Proposal, errs []error, now time.Time) (soon bool) 
 			d.noteElection(item.Partition, now)
 			continue
 		}
-		soon = soon || byReports // a move has ended, so the next may begin, or an election must be planned again
+		moved := item.Kind == KindPreferred || item.Kind == KindRelieved
+		soon = soon || byReports || moved // a move has ended, so the next may begin, or an election must be planned again
 		rejected := errs[i] != nil && !errors.Is(errs[i], metadata.ErrOutcomeUnknown)
 		if item.Move != nil && rejected && d.moves[item.Partition] == item.Move {
 			delete(d.moves, item.Partition)

@@ -55,6 +55,7 @@ type Reconciler struct {
 	lastRebalance time.Time                        // when leaderships were last moved to preferred replicas
 
 	roundTrip time.Duration // to the farthest node
+	level     int32         // the metadata level when a transfer was last requested
 
 	failedFailovers map[record.PartitionID]time.Time // when an unreachable leader was elected for lack of a better one
 
@@ -159,7 +160,7 @@ func (d *Reconciler) runPlanner(image *metadata.Image, now time.Time) *planner {
 			d.wanted[b][id] = struct{}{}
 		}
 	}
-	if len(l.preferredElections)+len(l.transferees) > 0 && !l.more {
+	if len(l.transferees) > 0 && !l.more {
 		d.lastRebalance = now
 	}
 	l.reportSlow()

@@ -16,7 +16,7 @@ func TestRetriesDeclinedMovesLessAndLessOften(t *testing.T) {
 	for try, wait := range []time.Duration{10 * time.Second, 20 * time.Second, 40 * time.Second, 80 * time.Second, 160 * time.Second,
 		moveBackoffMax, moveBackoffMax} {
 		p := w.partition()
-		starts := []Start{automaticStart(p, 3)}
+		starts := []Start{automaticStart(p, 3, KindPreferred)}
 		d.Begin(starts, w.now)
 		w.apply(&metadata.BeginElection{Elections: []metadata.ElectionStart{starts[0].ElectionStart}})
 		w.report(1, 0, 5)
@@ -36,7 +36,7 @@ func TestNotifiesLeaderOncePerTransfer(t *testing.T) {
 	d := w.duties
 	p := w.partition()
 	leader := metadata.BrokerEpoch{ID: 1, Epoch: w.epoch[1]}
-	ask := func() *Transfer { return d.HandOver([]Start{automaticStart(p, 3)}, w.state.Image(), w.now)[0] }
+	ask := func() *Transfer { return d.HandOver([]Start{automaticStart(p, 3, KindPreferred)}, w.state.Image(), w.now)[0] }
 	h := ask()
 	require.Empty(t, d.Asked(metadata.BrokerEpoch{ID: 2, Epoch: w.epoch[2]}))
 	require.Empty(t, d.Asked(metadata.BrokerEpoch{ID: 1, Epoch: w.epoch[1] + 1}))

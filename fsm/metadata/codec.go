@@ -43,7 +43,7 @@ var commandKinds = map[Kind]struct {
 	KindSetMinISR:          {1, MinLevel, func() Command { return new(SetMinISR) }},
 	KindAllocateProducerID: {1, MinLevel, func() Command { return new(AllocateProducerIDs) }},
 	KindSetLevel:           {1, MinLevel, func() Command { return new(SetLevel) }},
-	KindBeginElection:      {1, QuorumLevel, func() Command { return new(BeginElection) }},
+	KindBeginElection:      {2, QuorumLevel, func() Command { return new(BeginElection) }},
 	KindElectReported:      {1, QuorumLevel, func() Command { return new(ElectReported) }},
 	KindReassign:           {2, QuorumLevel, func() Command { return new(Reassign) }},
 	KindEnterJoint:         {1, QuorumLevel, func() Command { return new(EnterJoint) }},
@@ -117,6 +117,10 @@ func writtenVersion(cmd Command) uint16 {
 		}
 	case KindUnsafeElect:
 		if NeedsLevel(cmd) >= ForkLevel {
+			return 2
+		}
+	case KindBeginElection:
+		if NeedsLevel(cmd) >= AcksLevel {
 			return 2
 		}
 	case KindAlterBrokerConfigs:

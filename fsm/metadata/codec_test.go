@@ -222,8 +222,12 @@ func samples(level int32) []Command {
 		}, operationSamples()...)
 	case ImportLevel:
 		return append(importSamples(), mirrorSamples()...)
-	case ShareGroupsLevel, AcksLevel:
+	case ShareGroupsLevel:
 		return nil
+	case AcksLevel:
+		return []Command{&BeginElection{Elections: []ElectionStart{{
+			Partition: record.PartitionID{Topic: record.TopicID{1, 2, 3}, Partition: 4}, LeaderEpoch: 3, Leader: 2, PartitionEpoch: new(int32(7)),
+		}}}}
 	case RolesLevel:
 		return []Command{&RegisterBroker{Broker: Broker{ID: 2, Incarnation: "i", DirectoryID: "d", Roles: ControllerOnly}, ProducerIDFloor: 7}}
 	case ForkLevel:

@@ -261,6 +261,8 @@ type ElectionStart struct {
 	Partition   record.PartitionID `json:"partition"`
 	LeaderEpoch int32              `json:"leaderEpoch"`
 	Leader      int32              `json:"leader"` // NoNode if already leaderless; the new epoch discards this epoch's reports
+	// PartitionEpoch, if set, is compared too, so that the leader can cancel a leadership transfer. From AcksLevel on.
+	PartitionEpoch *int32 `json:"partitionEpoch,omitempty"`
 }
 
 // BeginElection carries the starts of many partitions; each succeeds or fails independently.

@@ -56,7 +56,8 @@ const RolesLevel int32 = 16
 // ForkLevel makes an unsafe election account for logs of a lost history.
 const ForkLevel int32 = 17
 
-// AcksLevel makes acks=all wait for a numeric min.acks too, on topics that are created, or whose min.acks is set, from then on.
+// AcksLevel makes acks=all wait for a numeric min.acks too, on topics that are created, or whose min.acks is set, from then on. It
+// also lets a leader cancel a leadership transfer under the quorum rule (ElectionStart.PartitionEpoch).
 const AcksLevel int32 = 18
 
 // NeedsLevel is the lowest finalised metadata level at which a command may be proposed: a node of a lower one could not apply it.
@@ -87,6 +88,11 @@ func NeedsLevel(cmd Command) int32 {
 	case *UnsafeElect:
 		if slices.ContainsFunc(c.Elections, func(e UnsafeElection) bool { return e.Fork != nil }) {
 			need = ForkLevel
+		}
+	case *BeginElection:
+		need = QuorumLevel
+		if slices.ContainsFunc(c.Elections, func(e ElectionStart) bool { return e.PartitionEpoch != nil }) {
+			need = AcksLevel
 		}
 	case *Reassign:
 		need = QuorumLevel

@@ -61,6 +61,11 @@ func (s *State) beginElection(e ElectionStart) error {
 	if old.Leader != e.Leader {
 		return reject(ErrInvalidUpdate, "node %d was named as the leader, node %d is", e.Leader, old.Leader)
 	}
+	if e.PartitionEpoch != nil {
+		if err := checkPartitionEpoch(old, *e.PartitionEpoch); err != nil {
+			return err
+		}
+	}
 	next := old.clone()
 	next.dropLeader()
 	next.raiseEpoch(old)

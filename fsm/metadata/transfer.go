@@ -10,4 +10,6 @@ type LeaderTransfer struct {
 	LeaderEpoch int32              `json:"leaderEpoch"`
 	To          int32              `json:"to"`
 	PauseMS     int32              `json:"pauseMs,omitempty"` // the leader resumes appends after this timeout
+	// PartitionEpoch is set in the leader's report that it is ready, which holds only in that partition epoch. Earlier releases leave it out.
+	PartitionEpoch *int32 `json:"partitionEpoch,omitempty"`
 }

@@ -109,8 +109,12 @@ func (l *Leader) canCopy(id int32, brokers Brokers, now time.Time) bool {
 	return !silent && !lagging
 }
 
-// needsCommit reports whether a write waits for its commit: acks demands that, or a count of at least the write quorum.
+// needsCommit reports whether a write waits for its commit: acks demands that, or a count of at least the write quorum, or the leader is
+// about to be replaced.
 func (l *Leader) needsCommit(acks Acks) bool {
+	if acks.Copies > 0 && l.acksOnlyCommitted() {
+		return true
+	}
 	return acks.Commit || acks.Copies > 1 && int(acks.Copies) >= metadata.WriteQuorum(len(l.rec.Replicas), l.rec.MinISR)
 }
 

@@ -125,6 +125,9 @@ func (l *Leader) finish(brokers Brokers, f Facts, now time.Time) Effects {
 	case k == changeDurability && (len(l.proposals) > 0 || f.FlushedOffset() < l.change.point):
 		return Effects{}
 	}
+	if l.leavesReplicas() && !l.mayLeaveReplicas(f, now) {
+		return Effects{}
+	}
 	l.change.finishedAt = now
 	return Effects{Finish: &metadata.Finish{
 		Partition:         l.rec.ID,

@@ -208,6 +208,9 @@ func TestReassignmentNeedsBothMajorities(t *testing.T) { // S24, S25, S46, mutan
 	o.fetch(2, 12, 3)
 	require.EqualValues(t, 2, o.HighWatermark(), "the new majority lacks it")
 	_, e = o.fetch(5, 15, 3)
+	require.Nil(t, e.Finish, "the leader leaves, and its last record is not committed")
+	require.True(t, o.Paused())
+	_, e = o.fetch(4, 14, 3)
 	require.NotNil(t, e.Finish)
 	require.EqualValues(t, 2, e.Finish.Point)
 }
@@ -284,4 +287,19 @@ func TestIgnoresFetchOfEarlierMembership(t *testing.T) { // on its way while the
 	require.NoError(t, v.Err)
 	require.NotNil(t, e.Certify)
 	require.EqualValues(t, 2, e.HighWatermark)
+}
+
+func TestTransferIsNotReadyWhileABatchIsBeingWritten(t *testing.T) {
+	o := lead(t, newMemLog(), record3(1, 2, 3))
+	o.fetch(2, 12, 0)
+	o.OnAdmitted()
+	request := metadata.LeaderTransfer{LeaderEpoch: o.Epoch(), To: 2, PauseMS: 1000}
+	require.Nil(t, o.BeginTransfer(request, o.b, o.log, o.now).Ready)
+	require.Nil(t, o.write(1).Ready)
+	acked, err := o.Acked(1, 0, o.log)
+	require.NoError(t, err)
+	require.False(t, acked, "it was admitted with acks=1, but the transfer has begun since")
+	_, e := o.fetch(2, 12, 1)
+	request.PartitionEpoch = new(o.Record().PartitionEpoch)
+	require.Equal(t, &request, e.Ready)
 }

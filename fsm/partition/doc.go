@@ -23,6 +23,7 @@
 //   - certify.go: when a replica that may have lost records can vote again.
 //   - compaction.go: when replicas of a compacted topic may remove tombstones.
 //   - change.go: changes of commit rule, durability and replicas, and when they are complete.
+//   - transfer.go: how a leader prepares for a planned change of leader, so that no acknowledged write is lost.
 //   - quota.go: whether throttled replicas have to wait.
 //   - effects.go: what the caller provides (Facts, Brokers, Options) and what it has to do (Effects).
 //   - requests.go and errors.go: the requests, responses and errors that transport/api and cluster/replica share.

@@ -57,6 +57,8 @@ type Effects struct {
 	Finish *metadata.Finish
 	// Forgotten lists followers whose progress was reset. Complete their delayed fetches, so that they fetch again.
 	Forgotten []int32
+	// Ready reports to the controller that the transferee of a leadership transfer has caught up.
+	Ready *metadata.LeaderTransfer
 }
 
 // merge adds a later step's effects.
@@ -76,6 +78,9 @@ func (e *Effects) merge(o Effects) {
 		e.Finish = o.Finish
 	}
 	e.Forgotten = append(e.Forgotten, o.Forgotten...)
+	if o.Ready != nil {
+		e.Ready = o.Ready
+	}
 }
 
 // Options holds a leader's timeouts.

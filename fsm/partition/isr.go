@@ -9,7 +9,9 @@ import (
 
 // Tick removes lagging replicas from the ISR and retries pending proposals and certifications. Call it while Ticking reports true.
 func (l *Leader) Tick(brokers Brokers, f Facts, now time.Time) Effects {
+	l.endExpiredPause(now)
 	e := l.endExpiredWaits(f, now)
+	e.merge(l.reportReady(brokers, f))
 	e.merge(l.requestMarker(brokers, f, now))
 	e.merge(l.maybeProposeISR(brokers, f, now))
 	e.merge(l.certifyNext(brokers, now))
@@ -17,8 +19,8 @@ func (l *Leader) Tick(brokers Brokers, f Facts, now time.Time) Effects {
 	return e
 }
 
-// Ticking reports whether Tick has work: an ISR member is behind, a proposal, change or epoch marker is pending, or a fetching replica is
-// outside the ISR or uncertified.
+// Ticking reports whether Tick has work: an ISR member is behind, a proposal, change, transfer or epoch marker is pending, or a fetching
+// replica is outside the ISR or uncertified.
 func (l *Leader) Ticking(f Facts) bool {
 	return l.ticking(f, func(*progress) bool { return true })
 }
@@ -31,7 +33,7 @@ func (l *Leader) NeedsTick(brokers Brokers, f Facts) bool {
 
 // ticking counts a replica outside the ISR only if it has fetched and eligible returns true for it.
 func (l *Leader) ticking(f Facts, eligible func(*progress) bool) bool {
-	if len(l.proposals) > 0 || changeOf(l.rec) != changeNone || l.awaitsAllMembers(f) {
+	if len(l.proposals) > 0 || changeOf(l.rec) != changeNone || l.awaitsAllMembers(f) || l.Paused() || l.cancelsTransfer() {
 		return true
 	}
 	for i := range l.match {
@@ -53,10 +55,10 @@ func (l *Leader) ticking(f Facts, eligible func(*progress) bool) bool {
 }
 
 // maybeProposeISR proposes the desired ISR if it differs from the committed one. While proposals are pending it retries, even with an
-// unchanged ISR: only an accepted proposal fences the earlier ones.
+// unchanged ISR: only an accepted proposal fences the earlier ones. In the same way it cancels a leadership transfer.
 func (l *Leader) maybeProposeISR(brokers Brokers, f Facts, now time.Time) Effects {
 	want := l.desiredISR(brokers, f, now)
-	if len(l.proposals) == 0 && metadata.SameSet(want, l.rec.ISR) {
+	if len(l.proposals) == 0 && metadata.SameSet(want, l.rec.ISR) && !l.cancelsTransfer() {
 		return Effects{}
 	}
 	if len(l.proposals) > 0 && now.Sub(l.proposedAt) < l.opt.Retry {

@@ -25,7 +25,8 @@ type Leader struct {
 	proposals  [][]int32 // every ISR proposed at rec.PartitionEpoch; only a later partition epoch empties it
 	proposedAt time.Time
 
-	change change // of rule, durability or replicas, while one is in progress
+	change   change // of rule, durability or replicas, while one is in progress
+	transfer transfer
 }
 
 // progress is the leader's view of one replica, including itself, in this leader epoch.
@@ -80,6 +81,7 @@ func NewLeader(me int32, brokerEpoch int64, rec *metadata.Partition, epochStart 
 	now time.Time) (*Leader, Effects) {
 	l := &Leader{me: me, brokerEpoch: brokerEpoch, opt: opt, epochStart: epochStart, lastEnd: f.EndOffset(), since: now}
 	l.hw = min(max(f.HighWatermark(), f.StartOffset()), epochStart)
+	l.transfer = transfer{readyPE: noPartitionEpoch, leavingPE: noPartitionEpoch}
 	l.tail = tailRuleOf(rec, epochStart, f)
 	l.setRecord(rec, now)
 	e := l.startChange(f, atEpochStart, now)
@@ -163,6 +165,7 @@ func (l *Leader) OnView(rec *metadata.Partition, brokers Brokers, f Facts, now t
 	e.merge(l.advance(f))
 	e.merge(l.maybeProposeISR(brokers, f, now))
 	e.merge(l.finish(brokers, f, now))
+	e.merge(l.reportReady(brokers, f))
 	e.Forgotten = forgotten
 	return e
 }
@@ -175,6 +178,7 @@ func (l *Leader) OnAppend(f Facts, now time.Time) Effects {
 		}
 	}
 	l.lastEnd = f.EndOffset()
+	l.transfer.appending = false
 	e := l.advance(f)
 	e.Flush = l.unflushed(f)
 	return e
@@ -232,6 +236,7 @@ func (l *Leader) onProgress(m *progress, brokers Brokers, f Facts, now time.Time
 		e.merge(l.maybeProposeISR(brokers, f, now))
 	}
 	e.merge(l.finish(brokers, f, now))
+	e.merge(l.reportReady(brokers, f))
 	return e
 }
 

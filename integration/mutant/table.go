@@ -45,6 +45,26 @@ var Checks = []Mutant{
 		{control, `case u.Room-reserved[id] <= size:`, `case u.Room-reserved[id] <= size && false:`},
 	}},
 
+	// Planned changes of leader.
+	{"readyEarly", "a leader reports that it is ready while the transferee lacks records", []Edit{
+		{partition, `|| l.transferLag(t.request.To, brokers, f) > 0`, ``},
+	}},
+	{"weakAfterReady", "a leader acknowledges uncommitted writes again when its pause ends", []Edit{
+		{partition, `l.Paused() || t.readyPE == epoch ||`, `l.Paused() ||`},
+	}},
+	{"cancelIgnored", "a transfer that the leader has cancelled still deposes it under the quorum rule", []Edit{
+		{control, `s.PartitionEpoch = readyPE`, `s.PartitionEpoch = nil`},
+	}},
+	{"leaveUnprepared", "a reassignment removes the leader while it has uncommitted acknowledged records", []Edit{
+		{partition, `l.leavesReplicas() && !l.mayLeaveReplicas(f, now)`, `false`},
+	}},
+	{"weakWhileStopping", "a stopping leader acknowledges uncommitted writes again when its pause ends", []Edit{
+		{partition, `t.leavingPE == epoch || t.stopping`, `t.leavingPE == epoch`},
+	}},
+	{"stopBeforeISR", "a node stops before every ISR member that may succeed it has caught up", []Edit{
+		{partition, `successors = l.MaximalISR()`, `successors = nil`},
+	}},
+
 	// Commit: when a record counts as committed.
 	{"noMinISR", "records commit although the ISR is smaller than min.insync.replicas", []Edit{
 		{partition, `if len(l.rec.ISR) < int(l.rec.MinISR) { return 0, false }`, ``},

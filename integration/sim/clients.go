@@ -124,6 +124,8 @@ func (w *World) produce(n *node) {
 		batch = w.newBatch(s.names...)
 		if w.rng.IntN(4) == 0 {
 			s.acks = int16(1 + w.rng.IntN(len(l.Record().Replicas)))
+		} else if w.Profile.weakAcks {
+			s.acks = 1
 		}
 	}
 	w.offer(n, s, batch)
@@ -208,6 +210,7 @@ func (w *World) completeProduce(s *sent, a partition.ProduceResult) {
 		}
 	case a.Err == nil && s.acks != partition.AcksAll:
 		w.count("acked by count")
+		w.checkWeakAck(s)
 	case a.Err == nil:
 		for i, name := range s.names {
 			off := a.BaseOffset + int64(i)

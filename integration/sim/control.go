@@ -1,7 +1,6 @@
 package sim
 
 import (
-	"slices"
 	"time"
 
 	"cordwood/fsm/control"
@@ -25,11 +24,10 @@ type term struct {
 	forced      time.Time         // until then an operator waits for an unclean election
 }
 
-// moveRequest is an operator's request to move leadership under the quorum rule.
+// moveRequest is an operator's request to move leadership.
 type moveRequest struct {
-	starts    []control.Start
-	requested []*control.Transfer
-	until     time.Time
+	starts   []control.Start
+	transfer *control.Transfer
 }
 
 // newTerm lets another controller take over.
@@ -73,7 +71,7 @@ func (w *World) control() {
 	for _, p := range plan.Proposals {
 		w.propose(p)
 	}
-	t.duties.HandOver(plan.Successors, w.image(), w.now)
+	w.handOver(plan.Successors)
 	for _, n := range w.nodes {
 		if !n.current() {
 			continue
@@ -114,7 +112,7 @@ func (w *World) beat(b metadata.BrokerEpoch) {
 
 // propose sends a command of the controller to the metadata log.
 func (w *World) propose(p *control.Proposal) {
-	w.send(&message{from: controller, what: p.What, cmd: p.Command, proposal: p, by: w.term.duties})
+	w.send(&message{from: controller, what: p.What, cmd: p.Command, proposal: p, by: w.term.duties, prepared: w.isPrepared(p)})
 }
 
 // outcome reports the outcome of a proposal to its controller, once.
@@ -151,10 +149,7 @@ func (w *World) elects(replica int32) {
 		w.propose(p)
 	}
 	if len(requested.Moves) > 0 {
-		t.moveRequest = &moveRequest{starts: requested.Moves, until: w.now.Add(control.TransferTimeout)}
-		if w.head().Leader != metadata.NoNode {
-			t.moveRequest.requested = t.duties.HandOver(requested.Moves, w.image(), w.now)
-		}
+		t.moveRequest = &moveRequest{starts: requested.Moves, transfer: w.handOver(requested.Moves)[0]}
 	}
 }
 
@@ -170,12 +165,8 @@ func (w *World) serveOperator() {
 		t.duties.Unforce([]idOf{w.id})
 		t.forced = time.Time{}
 	}
-	if t.moveRequest == nil ||
-		w.now.Before(t.moveRequest.until) && slices.ContainsFunc(t.moveRequest.requested, func(h *control.Transfer) bool { return !h.Ready() }) {
+	if r := t.moveRequest; r == nil || !r.transfer.Ready() && w.now.Before(r.transfer.Deadline()) {
 		return
-	}
-	if t.moveRequest.requested != nil {
-		t.duties.GiveUp(t.moveRequest.starts, t.moveRequest.requested)
 	}
 	for _, p := range t.duties.Begin(t.moveRequest.starts, w.now) {
 		w.propose(p)

@@ -17,6 +17,8 @@ import (
 
 // message is on its way to a node or the controller. One of its pointers is set.
 type message struct {
+	prepared bool // a proposal that replaces a leader which has reported that it is ready
+
 	what            string
 	from            int32 // controller or a node
 	cmd             metadata.Command
@@ -126,7 +128,9 @@ func (w *World) arrive(m *message) {
 			w.outcome(m, metadata.Result{}, metadata.ErrOutcomeUnknown) // the shadow must read the chosen log
 			return
 		}
+		old := w.head()
 		r := w.apply(m.cmd)
+		w.notePlanned(m, old)
 		w.outcome(m, r, nil)
 		w.count("command " + m.what)
 	case m.heartbeatReport != nil:

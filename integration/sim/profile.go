@@ -34,6 +34,7 @@ type Profile struct {
 	transactions  bool // Run simulates a txnCluster
 	followerReads bool // consumers may fetch from followers (follower_reads.go)
 	imports       bool // the topic is imported (import.go)
+	weakAcks      bool // most plain producers use acks=1 (planned.go)
 	tiered        bool // the nodes have a store (tier.go)
 	tieredLater   bool // a script enables tiering itself
 }
@@ -172,6 +173,7 @@ func Profiles() []Profile {
 			// Bit rot at the tail plus a power cut looks exactly like a torn write.
 			Weights: mix(map[Action]int{Power: 0, Rot: 8, repairRanges: 30, Fail: 8, Full: 6, Checkpoint: 20, Flush: 60}),
 			Expect:  []string{"rot", "directory offline", "disk full", "damage reported", "acked"}},
+		plannedProfile(),
 		transactionsProfile(),
 		importProfile(),
 		unreachableProfile(),

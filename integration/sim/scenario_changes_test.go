@@ -56,6 +56,7 @@ func TestS24_JointMoveNeedsBothSets(t *testing.T) {
 			committed(t, w, 2)
 			require.NoError(t, w.commit(joint(t, w)))
 			w.learn()
+			w.pass(time.Second) // the leader leaves, so it pauses first
 			w.held("finish")
 			x := w.put(A, all)
 			for range 4 {

@@ -245,6 +245,7 @@ func (w *World) checkLeader() {
 		return
 	}
 	n.seen.epoch = p.LeaderEpoch
+	w.checkSuccessor(n, p.LeaderEpoch)
 	log := n.replica().Log()
 	end, start := int64(len(w.shadow.committed)), log.StartOffset()
 	if log.EndOffset() < end {

@@ -72,6 +72,8 @@ func (w *World) step(a Action) {
 		if n.up() {
 			n.stop()
 		}
+	case shutDown:
+		w.shutDown(n)
 	case Start:
 		if !n.up() {
 			n.start()

@@ -32,6 +32,7 @@ type World struct {
 	term    *term
 	moving  leaderMove
 	shadow  shadow
+	planned plannedChanges
 	clients clients
 	reader  reader
 	txns    txns
@@ -153,6 +154,9 @@ func (w *World) apply(cmd metadata.Command) metadata.Result {
 	w.images, w.deltas = append(w.images, d.New), append(w.deltas, d)
 	if w.term != nil {
 		w.term.duties.Note(d)
+	}
+	if len(d.Brokers) > 0 {
+		w.planned.weak = nil // a fault may lose them
 	}
 	for _, e := range d.Events {
 		if e.Range != nil {

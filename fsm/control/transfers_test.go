@@ -1,0 +1,95 @@
+package control
+
+import (
+	"testing"
+
+	"github.com/stretchr/testify/require"
+
+	"cordwood/fsm/metadata"
+)
+
+// transfer carries out moves under the ISR rule at once.
+func (w *planWorld) transfer(starts []Start) {
+	for _, p := range w.duties.Begin(starts, w.now) {
+		w.apply(p.Command)
+	}
+}
+
+// reconcile runs one pass as the controller does, and returns the transfers that the leader is then sent.
+func (w *planWorld) reconcile() []metadata.LeaderTransfer {
+	plan := w.duties.Next(w.state.Image(), w.now)
+	for _, p := range plan.Proposals {
+		w.apply(p.Command)
+	}
+	w.duties.HandOver(plan.Successors, w.state.Image(), w.now)
+	return w.duties.Asked(w.brokerEpoch(w.partition().Leader))
+}
+
+func (w *planWorld) brokerEpoch(id int32) metadata.BrokerEpoch {
+	return metadata.BrokerEpoch{ID: id, Epoch: w.epoch[id]}
+}
+
+func TestReadyReportHoldsOnlyInItsPartitionEpoch(t *testing.T) {
+	w := newPlanWorld(t, metadata.RecoverWaitAll, 1, 2, 3)
+	w.duties.NoteDrained(w.brokerEpoch(1), true)
+	sent := w.reconcile()
+	require.Len(t, sent, 1)
+	sent[0].PartitionEpoch = new(w.partition().PartitionEpoch)
+	w.isr(1, 2)
+	w.duties.Ready(w.brokerEpoch(1), sent)
+	w.reconcile()
+	require.EqualValues(t, 1, w.partition().Leader)
+
+	sent[0].PartitionEpoch = new(w.partition().PartitionEpoch)
+	w.duties.Ready(w.brokerEpoch(1), sent)
+	w.reconcile()
+	require.EqualValues(t, 2, w.partition().Leader)
+}
+
+func TestLeaderOfAnEarlierReleaseIsReadyWithoutPartitionEpoch(t *testing.T) {
+	w := newPlanWorld(t, metadata.RecoverWaitAll, 1, 2, 3)
+	w.duties.NoteDrained(w.brokerEpoch(1), true)
+	w.duties.Ready(w.brokerEpoch(1), w.reconcile())
+	w.reconcile()
+	require.EqualValues(t, 2, w.partition().Leader)
+}
+
+func TestTransfereeThatDoesNotCatchUp(t *testing.T) {
+	// attempts counts the pauses until the leader changes.
+	attempts := func(w *planWorld) (n int) {
+		for w.partition().Leader == 1 {
+			n += len(w.reconcile())
+			require.LessOrEqual(t, n, plannedAttempts)
+			w.after(TransferTimeout)
+		}
+		return n
+	}
+	t.Run("is elected after one attempt if the leader's disk is full", func(t *testing.T) {
+		w := newPlanWorld(t, metadata.RecoverWaitAll, 1, 2, 3)
+		w.full(1)
+		require.Equal(t, 1, attempts(w))
+	})
+	t.Run("gets more attempts if the leader is drained", func(t *testing.T) {
+		w := newPlanWorld(t, metadata.RecoverWaitAll, 1, 2, 3)
+		w.duties.NoteDrained(w.brokerEpoch(1), true)
+		require.Equal(t, plannedAttempts, attempts(w))
+	})
+	t.Run("is replaced once it is fenced", func(t *testing.T) {
+		w := newPlanWorld(t, metadata.RecoverWaitAll, 1, 2, 3)
+		w.duties.NoteDrained(w.brokerEpoch(1), true)
+		require.EqualValues(t, 2, w.reconcile()[0].To)
+		w.fence(2)
+		require.EqualValues(t, 3, w.reconcile()[0].To)
+	})
+	t.Run("is not elected once the drain is cancelled", func(t *testing.T) {
+		w := newPlanWorld(t, metadata.RecoverWaitAll, 1, 2, 3)
+		w.duties.NoteDrained(w.brokerEpoch(1), true)
+		require.Len(t, w.reconcile(), 1)
+		w.duties.NoteDrained(w.brokerEpoch(1), false)
+		for range plannedAttempts + 1 {
+			w.after(TransferTimeout)
+			require.Empty(t, w.reconcile())
+		}
+		require.EqualValues(t, 1, w.partition().Leader)
+	})
+}
