@@ -129,7 +129,7 @@ func (d *Reconciler) pruneTransfers(image *metadata.Image, now time.Time) {
 			return !now.Before(h.deadline)
 		case checkTransferee(p, h.start.Target, image.Broker) != nil:
 			return true
-		case h.ready || now.Before(h.deadline):
+		case now.Before(h.deadline):
 			return false
 		case h.start.byISR && d.isDemoted(p.Leader) && !d.isDemoted(h.start.Target):
 			d.retryTransfer(h, now)

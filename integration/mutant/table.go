@@ -348,11 +348,11 @@ var Faults = []Mutant{
 			}`},
 	}},
 	{"truncToHW", "a follower truncates its log to its high watermark in each new epoch", []Edit{
-		{replica, `if err == nil && unusedEpoch {`, `
+		{replica, `if err == nil && p.hasUnusedEpoch(t.Role) {`, `
 			if err == nil && t.Role == partition.RoleFollow && t.NewEpoch {
 				err = p.log.Truncate(p.log.HighWatermark())
 			}
-			if err == nil && unusedEpoch {`},
+			if err == nil && p.hasUnusedEpoch(t.Role) {`},
 	}},
 	{"offByOne", "after a failover producers get the offset after that of their record", []Edit{
 		{replica, `a.BaseOffset, a.AppendTime, a.LogStart = info.Base,`,
