@@ -13,6 +13,7 @@ services:
     ports: ["127.0.0.1:19092:19092", "127.0.0.1:8081:8080"]
     healthcheck: { test: ["CMD", "/cordwood", "health", "--local", "--config", "/etc/cordwood/cordwood.yaml"], interval: 1s, timeout: 3s, retries: 30 }
     stop_grace_period: 30s
+    restart: on-failure
   n2:
     build: { context: . }
     image: cordwood:latest
@@ -23,6 +24,7 @@ services:
     ports: ["127.0.0.1:29092:19092", "127.0.0.1:8082:8080"]
     healthcheck: { test: ["CMD", "/cordwood", "health", "--local", "--config", "/etc/cordwood/cordwood.yaml"], interval: 1s, timeout: 3s, retries: 30 }
     stop_grace_period: 30s
+    restart: on-failure
   n3:
     build: { context: . }
     image: cordwood:latest
@@ -33,6 +35,7 @@ services:
     ports: ["127.0.0.1:31092:19092", "127.0.0.1:8083:8080"]
     healthcheck: { test: ["CMD", "/cordwood", "health", "--local", "--config", "/etc/cordwood/cordwood.yaml"], interval: 1s, timeout: 3s, retries: 30 }
     stop_grace_period: 30s
+    restart: on-failure
 
 volumes:
   n1:

@@ -9,6 +9,7 @@ services:
     volumes: ["./configs/docker/n4.yaml:/etc/cordwood/cordwood.yaml:ro", "n4:/var/lib/cordwood"]
     ports: ["127.0.0.1:32092:19092", "127.0.0.1:8084:8080"]
     stop_grace_period: 30s
+    restart: on-failure
 
 volumes:
   n4:
