@@ -147,7 +147,8 @@ type Dir struct {
 	producerLimit producerLimit
 
 	filesMu         sync.Mutex
-	stored          session // content of session.json, except for the log end offsets
+	stored          session // content of session.json, except that Inspect keeps the last clean shutdown record
+	cleanOnDisk     bool    // session.json still has that record: see clearCleanFlag
 	written         map[string]string
 	checkpointSum   string // empty if the checkpoint file is missing or corrupt
 	hostedSize      int64  // length of the valid prefix of `hosted`
@@ -329,6 +330,7 @@ func (d *Dir) Registered() error {
 		return err
 	}
 	d.stored.Incarnations, d.stored.Settled = s.Incarnations, true
+	d.cleanOnDisk = false
 	return d.handleError(d.restoreReserve())
 }
 

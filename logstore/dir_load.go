@@ -36,9 +36,8 @@ func (d *Dir) load() error {
 		return err
 	}
 	d.stored, d.session = nextSession(old, incarnation{ID: newUUID(), BootID: d.opt.BootID, MountID: d.opt.MountID})
-	if d.copied {
-		d.stored.Clean, d.stored.Logs = old.Clean, old.Logs // preserved across restarts until Registered
-	}
+	d.stored.Clean, d.stored.Logs = old.Clean, old.Logs // until clearCleanFlag
+	d.cleanOnDisk = old.Clean
 	if !old.Clean && (d.lost[hostedFile] || d.lost[checkpointFile]) {
 		d.Distrust() // only after a clean shutdown does session.json show that the logs are complete
 	}
@@ -50,7 +49,6 @@ func (d *Dir) load() error {
 	if err := d.withReserve(func() error { return d.writeSession(d.stored) }); err != nil {
 		return err
 	}
-	d.stored.Logs, d.stored.Clean = old.Logs, old.Clean // for Inspect; the file no longer has them
 	if err := d.removeLeftovers(); err != nil {
 		return err
 	}

@@ -24,6 +24,9 @@ func (d *Dir) Host(topic string, ids ...record.PartitionID) error {
 
 // host durably adds the rows that `hosted` lacks. It overwrites rows.
 func (d *Dir) host(rows []hostedEntry) error {
+	if err := d.clearCleanFlag(); err != nil {
+		return err
+	}
 	d.filesMu.Lock()
 	defer d.filesMu.Unlock()
 	d.mu.Lock()
@@ -191,6 +194,9 @@ func (d *Dir) closeLog(l *Log) bool {
 func (f *Found) Delete() error { return f.dir.scheduleDelete(f.path, f.tp, f.ID, 0) }
 
 func (d *Dir) scheduleDelete(dir string, tp topicPartition, id record.PartitionID, delay time.Duration) error {
+	if err := d.clearCleanFlag(); err != nil {
+		return err
+	}
 	to := fmt.Sprintf("%s.%s%s", dir, id.Topic, deleteSuffix)
 	if err := d.fs.RemoveAll(to); err != nil {
 		return d.handleError(err)
@@ -217,6 +223,9 @@ func (f *Found) ParkDamaged() error {
 }
 
 func (f *Found) park(message string) error {
+	if err := f.dir.clearCleanFlag(); err != nil {
+		return err
+	}
 	to := fmt.Sprintf("%s.%s%s", f.path, f.ID.Topic, straySuffix)
 	if _, err := f.dir.fs.Stat(to); err == nil { // an earlier log of this partition
 		to = fmt.Sprintf("%s.%s%s", f.path, record.NewTopicID(), straySuffix)

@@ -16,6 +16,9 @@ import (
 // as Damaged, to be repaired from its leader. f cannot be reused. Call it only after the cluster metadata has been replayed, or it
 // destroys evidence of data loss: see the package comment.
 func (f *Found) Open(cfg LogConfig, plan RecoveryPlan) (*Log, error) {
+	if err := f.dir.clearCleanFlag(); err != nil {
+		return nil, err
+	}
 	if recovered := f.asRecovered(plan); recovered != f {
 		f = recovered
 		f.cutsIntact = true

@@ -86,7 +86,7 @@ func (d *Dir) writeOriginal() error {
 	return syncDir(d.fs, d.path)
 }
 
-// Clean reports whether the previous process shut down cleanly, so that unmodified logs are complete.
+// Clean reports whether the last process that opened a log shut down cleanly, so that unmodified logs are complete.
 func (d *Dir) Clean() bool { return d.session.CleanFlag }
 
 // Copied reports whether this directory is a copy, such as a restored backup. It lacks any later writes to the original.

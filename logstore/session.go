@@ -15,8 +15,8 @@ type Session struct {
 	DirectoryID string // random; generated when the directory was first used
 	// Earlier are the previous incarnations, newest first, back to the last one that is known to have registered.
 	Earlier []EarlierIncarnation
-	// CleanFlag reports whether the previous process shut down cleanly. Inspection.Clean reports whether the logs are unchanged
-	// since.
+	// CleanFlag reports whether the last process that opened a log shut down cleanly. Inspection.Clean reports whether the logs are
+	// unchanged since.
 	CleanFlag bool
 	// BootKnown reports whether the machine's boot id could be read.
 	BootKnown bool
@@ -146,4 +146,23 @@ func (d *Dir) writeSession(s session) error {
 		return err
 	}
 	return replaceFile(d.fs, d.file(sessionFile), b, true)
+}
+
+// clearCleanFlag durably withdraws the record of the last clean shutdown. It must precede every change to a log, or to the set of logs.
+//
+// Until then the record stays true however this process ends, so a start that fails, on a busy port for example, cannot make the next
+// reboot look like a power loss. It must not stay longer: a power loss could remove later appends, and leave logs that match it.
+func (d *Dir) clearCleanFlag() error {
+	d.filesMu.Lock()
+	defer d.filesMu.Unlock()
+	if !d.cleanOnDisk {
+		return nil
+	}
+	s := d.stored
+	s.Clean, s.Logs = false, nil
+	if err := d.handleError(d.withReserve(func() error { return d.writeSession(s) })); err != nil {
+		return fmt.Errorf("write %s: %w", sessionFile, err)
+	}
+	d.cleanOnDisk = false
+	return nil
 }

@@ -300,6 +300,10 @@ func (b *Broker) join(starting, running context.Context) error {
 func (b *Broker) openLogs(ctx context.Context, image *metadata.Image, epoch int64) error {
 	class := restartClass(image, b.cfg.Node.ID, epoch)
 	b.log.Info(logmsg.Registered, "brokerEpoch", epoch, "restart", class, "clusterId", image.ClusterID())
+	if class == metadata.RestartClean {
+		// The first open log ends the last clean shutdown, and only a node that has opened them all can record another.
+		ctx = context.WithoutCancel(ctx)
+	}
 	began := time.Now()
 	if err := b.replicas.Start(ctx, image, replica.Registration{BrokerEpoch: epoch, Class: class}, b.inspection); err != nil {
 		return err
@@ -472,7 +476,8 @@ func (b *Broker) close(clean bool) error {
 	return errors.Join(errs...)
 }
 
-// closeDir writes the clean shutdown marker only if the logs were opened, since the marker records their end offsets.
+// closeDir writes the clean shutdown marker only if the logs were opened, since the marker records their end offsets. A node that has
+// opened none still has the marker of its last shutdown.
 func (b *Broker) closeDir(clean bool) error {
 	if !clean || !b.registered.Load() {
 		return b.dir.Close()
