@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"log/slog"
 	"os"
 	"path/filepath"
 	"slices"
@@ -63,14 +64,18 @@ func (c *Controller) checkRestore(ctx context.Context, s *stream, f restoreState
 		if step == restoreFork {
 			return c.leaveHistory(&f)
 		}
-		if step != restoreWait && step != restoreYield {
+		if step != restoreWait && step != restoreYield && step != restoreDiscover {
 			c.unconfirmedCopy.Store(f.Copied && !f.countConfirmations().original)
 			return c.applyRestoreAction(step, why)
 		}
 		s.withoutRaft.Store(true)
 		why = c.explainRestoreWait(step, why)
 		if why != logged {
-			c.log.Error(why)
+			level := slog.LevelError
+			if step == restoreDiscover { // it ends by itself
+				level = slog.LevelInfo
+			}
+			c.log.Log(ctx, level, why)
 			c.opt.OnDoubt(why)
 			logged = why
 		}
@@ -81,7 +86,11 @@ func (c *Controller) checkRestore(ctx context.Context, s *stream, f restoreState
 }
 
 func (c *Controller) explainRestoreWait(step restoreAction, why string) string {
-	if step == restoreYield {
+	switch step {
+	case restoreDiscover:
+		return fmt.Sprintf("looking for other nodes that could confirm the data directory (%s): starting within %s if there are none",
+			why, gossipDiscoveryTime)
+	case restoreYield:
 		return fmt.Sprintf("the data directory is adopted, but %s: waiting for them. Adopt theirs too, or stop them to go on without it", why)
 	}
 	return fmt.Sprintf("the data directory is not as this node left it (%s): waiting for the other nodes. If they are permanently lost, "+
@@ -100,6 +109,10 @@ func (c *Controller) applyRestoreAction(step restoreAction, why string) error {
 		log.Warn("records may be missing in the data directory: no log in it counts until its leader has checked it")
 		c.opt.Directory.Distrust()
 		c.rollbackLogged.Do(func() {}) // already logged above
+	case restoreAlone:
+		log.Warn("starting on a copied data directory, which may be a move or a restored backup: every partition reports possible data loss. " +
+			"If it was copied after the node's last clean shutdown, nothing is lost, and `cordwood health --accept-loss` ignores the report")
+		c.opt.Directory.Distrust()
 	case restoreRejoin:
 		log.Warn("the data directory is not as this node left it: joining the cluster again and checking every log")
 		return ErrRejoin
@@ -125,7 +138,8 @@ func (c *Controller) collectRestoreState(ctx context.Context, f *restoreState, d
 	join := joinSet(c.opt.Join)
 	joinsOnlyItself := len(join) == 1 && join[0] == c.opt.GossipAddress
 	noPeerConfigured := len(join) == 0 || joinsOnlyItself
-	f.Alone = discoveryDone && len(c.opt.Peers()) == 0 && noPeerConfigured
+	f.NoPeers = len(c.opt.Peers()) == 0 && noPeerConfigured
+	f.Alone = f.NoPeers && discoveryDone
 	for _, a := range f.Responses {
 		if a.Mark != nil {
 			c.opt.Directory.Heard([]logstore.Mark{*a.Mark})

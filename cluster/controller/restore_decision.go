@@ -40,6 +40,8 @@ const (
 	restoreRetired                       // it was decommissioned
 	restoreYield                         // adopted, but probe again: see awaitedVoters
 	restoreFork                          // rejoin, and trust no leader epoch from after the fork: see restore_fork.go
+	restoreDiscover                      // probe again: no other node is known, but gossip may still find one
+	restoreAlone                         // restoreDistrust for the only node, whose logs no leader can certify
 )
 
 // restoreState is the input of decideRestore.
@@ -48,7 +50,8 @@ type restoreState struct {
 	Copied    bool
 	Clean     bool
 	Adopt     bool            // an operator has run `cordwood node adopt`
-	Alone     bool            // no other node is configured, and gossip has had time to find one
+	NoPeers   bool            // no other node is configured, and gossip knows none
+	Alone     bool            // NoPeers, although gossip has had time to find one
 	Damaged   error           // error reading the raft store; LastIndex and Voters are then unknown
 	LastIndex uint64          // of raft's log on disk
 	Voters    []raft.Server   // raft's newest configuration on disk
@@ -118,12 +121,14 @@ func decideRestore(f restoreState) (restoreAction, string) {
 	case f.Adopt:
 		return restoreDistrust, reason + ", and an operator has adopted it"
 	case !rolledBack && v.others == 0 && f.Alone:
-		return restoreDistrust, reason + ", and there is no other node"
+		return restoreAlone, reason + ", and there is no other node"
 	case v.others == 1 && v.pair:
 		// Nothing was committed without the other voter, and nobody can be elected without its vote.
 		return restoreDistrust, reason + ", but the other voter has everything"
 	case activeLeader != "":
 		return restoreRejoin, reason + ", and " + activeLeader
+	case !rolledBack && v.others == 0 && f.NoPeers:
+		return restoreDiscover, reason
 	}
 	return restoreWait, reason
 }

@@ -100,7 +100,8 @@ func TestDetectsRestoredDirectory(t *testing.T) {
 		facts restoreState
 		want  restoreAction
 	}{
-		"the only node":                    {restoreState{Self: me, Copied: true, Alone: true, Voters: others()}, restoreDistrust},
+		"the only node":                    {restoreState{Self: me, Copied: true, Alone: true, Voters: others()}, restoreAlone},
+		"the only node, during discovery":  {restoreState{Self: me, Copied: true, NoPeers: true, Voters: others()}, restoreDiscover},
 		"a damaged copy, adopted":          {restoreState{Self: me, Copied: true, Adopt: true, Damaged: damaged}, restoreWait},
 		"a damaged copy while others lead": {restoreState{Self: me, Copied: true, Damaged: damaged, Responses: leader}, restoreRejoin},
 		"renewed, but raft's store is the old": {restoreState{Self: probeResponse{NodeID: 3, DirectoryID: "new"}, Voters: others(1, 2)},
