@@ -71,6 +71,7 @@ func (r *MirrorRequest) Command(now int64) (cmd metadata.Command, name string, e
 	}
 	if c := r.Update; c != nil {
 		cmd, name, found, c.Time = c, c.Name, found+1, now
+		capCopierTimes(c, now)
 	}
 	if c := r.Resume; c != nil {
 		cmd, name, found = c, c.Name, found+1
@@ -84,6 +85,24 @@ func (r *MirrorRequest) Command(now int64) (cmd metadata.Command, name string, e
 		return nil, "", fmt.Errorf("%w: a mirror request has %d commands", ErrMalformed, found)
 	}
 	return cmd, name, nil
+}
+
+// capCopierTimes limits the times that a copier has read from its own clock. Later copiers keep the greatest stored time, so one in the
+// future would hide the mirror's lag until then.
+func capCopierTimes(update *metadata.UpdateMirror, now int64) {
+	if report := update.Report; report != nil {
+		report.CheckedAt = min(report.CheckedAt, now)
+		report.OffsetsAt = min(report.OffsetsAt, now)
+	}
+	for _, topic := range update.Topics {
+		for i := range topic.Partitions {
+			p := &topic.Partitions[i]
+			p.FirstImportAt = min(p.FirstImportAt, now)
+			if p.Progress != nil {
+				p.Progress.SyncedAt = min(p.Progress.SyncedAt, now)
+			}
+		}
+	}
 }
 
 // Encode returns the body of the tagged field.

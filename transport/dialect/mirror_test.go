@@ -60,3 +60,17 @@ func FuzzMirrorFields(f *testing.F) {
 		}
 	})
 }
+
+func TestCopierTimesAreNeverInTheFuture(t *testing.T) {
+	update := func(at int64) *metadata.UpdateMirror {
+		partitions := []metadata.MirrorPartitionUpdate{{FirstImportAt: at, Progress: &metadata.MirrorProgress{SyncedAt: at}}, {Partition: 1}}
+		return &metadata.UpdateMirror{
+			Time: 100, Report: &metadata.MirrorReport{CheckedAt: at, OffsetsAt: at}, Topics: []metadata.MirrorTopicUpdate{{Partitions: partitions}},
+		}
+	}
+	for reported, stored := range map[int64]int64{0: 0, 99: 99, 5000: 100} {
+		cmd, _, err := (&MirrorRequest{Update: update(reported)}).Command(100)
+		require.NoError(t, err)
+		require.Equal(t, update(stored), cmd)
+	}
+}
