@@ -4,7 +4,6 @@ import (
 	"fmt"
 	"net"
 	"strconv"
-	"time"
 
 	"github.com/google/uuid"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -35,8 +34,8 @@ func (b *Broker) registration() (*kmsg.BrokerRegistrationRequest, error) {
 			MinLevel: metadata.MinLevel, MaxLevel: metadata.LatestLevel, Version: b.opt.Version, Roles: b.roles(),
 		},
 		Clean: s.CleanFlag && b.inspection.Clean, Mismatch: s.Older || s.CleanFlag && !b.inspection.Clean, BootOK: s.BootKnown,
-		// Always, because a directory that was rolled back in place looks like the original.
-		ProducerIDFloor: metadata.ProducerIDFloorAt(time.Now().UnixMilli()),
+		// Always, because a directory that was rolled back in place looks like the original. The controller checks the time.
+		ProducerIDFloor: metadata.ProducerIDFloorAt(b.localWall().UnixMilli()),
 	}
 	for name, l := range b.cfg.Listeners {
 		host, port, err := net.SplitHostPort(l.Advertise)

@@ -318,6 +318,7 @@ func (b *Broker) openController() error {
 		InternalRule: metadata.CommitRule(b.cfg.Topics.InternalCommitRule),
 		Publish:      b.published, OnFatal: b.controllerFailed, FreeReserve: b.dir.FreeReserve, DiskUsage: b.diskUsage,
 		Headroom:  b.cfg.Storage.ReserveFile.Int64() / 8,
+		LocalWall: b.localWall, Wall: b.wall,
 		Directory: b.dir, OnDoubt: func(reason string) { b.startupBlocker.Store(&reason) },
 		Registerer: b.registry, Logger: b.log.With("component", "controller"),
 	})

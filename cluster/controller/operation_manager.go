@@ -75,6 +75,9 @@ func (k *operationManager) step() {
 	if cmd == nil {
 		return
 	}
+	if begin, ok := cmd.(*metadata.BeginOperation); ok {
+		begin.Spec.Began = c.opt.Wall().UnixMilli() // the balancer's clock is unchecked
+	}
 	res, err := c.apply(k.term.ctx, cmd)
 	if err = errors.Join(err, res.Err); err != nil && !k.term.leadershipLost(err) {
 		k.term.log.Info("a step of a balance or decommission was not applied", "err", err)

@@ -92,8 +92,8 @@ func (c *Controller) OperationReport() (*dialect.OperationReport, error) {
 	return term.operationReport(), nil
 }
 
-func specOf(q dialect.OperationRequest) metadata.OperationSpec {
-	spec := metadata.OperationSpec{Kind: q.Kind, Node: metadata.NoNode, Rate: q.Rate, Force: q.Force, Began: time.Now().UnixMilli()}
+func (c *Controller) specOf(q dialect.OperationRequest) metadata.OperationSpec {
+	spec := metadata.OperationSpec{Kind: q.Kind, Node: metadata.NoNode, Rate: q.Rate, Force: q.Force, Began: c.opt.Wall().UnixMilli()}
 	if q.Kind == metadata.OperationDecommission {
 		spec.Node = q.Node
 	}
@@ -101,7 +101,7 @@ func specOf(q dialect.OperationRequest) metadata.OperationSpec {
 }
 
 func (t *term) commandFor(ctx context.Context, q dialect.OperationRequest) (metadata.Command, error) {
-	spec := specOf(q)
+	spec := t.c.specOf(q)
 	switch q.Action {
 	case dialect.OperationBegin:
 		_, proposed, err := t.planOperation(ctx, q)
@@ -130,7 +130,7 @@ func (t *term) commandFor(ctx context.Context, q dialect.OperationRequest) (meta
 
 // planOperation plans from current disk usage, and also returns the image that it used.
 func (t *term) planOperation(ctx context.Context, q dialect.OperationRequest) (*metadata.Image, *control.Proposed, error) {
-	spec, plan := specOf(q), control.PlanOperation
+	spec, plan := t.c.specOf(q), control.PlanOperation
 	if q.AcceptDataLoss {
 		plan = control.PlanDataLoss
 	}
@@ -147,7 +147,7 @@ func (t *term) dryRun(ctx context.Context, q dialect.OperationRequest) (*dialect
 	if q.Action != dialect.OperationBegin {
 		return nil, fmt.Errorf("%w: the action %q has no dry run", metadata.ErrInvalidRequest, q.Action)
 	}
-	spec := specOf(q)
+	spec := t.c.specOf(q)
 	image, proposed, err := t.planOperation(ctx, q)
 	if err != nil {
 		return nil, err

@@ -54,6 +54,10 @@ type Options struct {
 	StallLimit        time.Duration // a longer store write, leadership transfer or apply without progress is fatal; 10 s
 	ProposeTimeout    time.Duration // maximum duration of a proposal; 10 s
 
+	// LocalWall is the node's wall clock, which the controller compares with those of the other voters. Wall is the checked clock, for
+	// the times that go into the metadata. nil: time.Now.
+	LocalWall, Wall func() time.Time
+
 	// Directory is used to detect a restored data directory. nil disables the check.
 	Directory Directory
 	// OnDoubt receives the reason why a data directory check blocks startup, and "" when it no longer does. It must not block and may be
@@ -124,6 +128,12 @@ func (o *Options) setDefaults() {
 	}
 	if o.Voters <= 0 {
 		o.Voters = 3
+	}
+	if o.LocalWall == nil {
+		o.LocalWall = time.Now
+	}
+	if o.Wall == nil {
+		o.Wall = time.Now
 	}
 	if o.Dial == nil {
 		o.Dial = (&net.Dialer{}).DialContext

@@ -35,6 +35,8 @@ type probeRequest struct {
 	Marks []logstore.Mark `json:"marks,omitempty"`
 	// History requests the receiver's history.
 	History bool `json:"history,omitempty"`
+	// Time requests the receiver's wall clock.
+	Time bool `json:"time,omitempty"`
 }
 
 // probeResponse is a node's own report of its state. Bootstrap and membership changes rely on it, never on gossip alone.
@@ -72,6 +74,8 @@ type probeResponse struct {
 	Roles metadata.Roles `json:"roles,omitempty"`
 	// History is sent on request.
 	History history `json:"history,omitempty"`
+	// Time is the unchecked wall clock in Unix milliseconds, sent on request.
+	Time int64 `json:"time,omitempty"`
 }
 
 func (a probeResponse) serverID() raft.ServerID { return serverID(a.NodeID, a.DirectoryID) }
@@ -173,6 +177,9 @@ func (c *Controller) serveProbe(ctx context.Context, conn net.Conn) {
 	}
 	if q.History && !c.foreign(q.ClusterID) {
 		a.History = c.history.get()
+	}
+	if q.Time {
+		a.Time = c.opt.LocalWall().UnixMilli()
 	}
 	if err := writeMessage(conn, a); err != nil {
 		c.log.Debug("failed to respond to a probe", "address", conn.RemoteAddr().String(), "err", err)

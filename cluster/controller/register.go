@@ -54,6 +54,9 @@ func (c *Controller) register(ctx context.Context, term *term, req *kmsg.BrokerR
 	if err := c.Image().CheckRegistration(cmd); err != nil {
 		return 0, err
 	}
+	if cmd.ProducerIDFloor != 0 {
+		cmd.ProducerIDFloor = c.producerIDFloor(ctx, cmd.ProducerIDFloor)
+	}
 	if old := c.Image().Broker(cmd.Broker.ID); old != nil && old.Roles != cmd.Broker.Roles {
 		// One change at a time, or two nodes could each count on the other's vote.
 		if err := term.voters.acquire(ctx); err != nil {
