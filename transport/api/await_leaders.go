@@ -33,9 +33,18 @@ func sleep(ctx context.Context, d time.Duration) bool {
 	}
 }
 
-// awaitLeaders waits until the leaders of a topic's partitions from first on are serving, or ctx ends, so that clients can use them
-// immediately. Each remote leader is probed with one ListOffsets request.
+// responseMargin is left of a request's timeout when the wait for leaders ends. The change is committed by then, and a response at the
+// deadline would reach a client that has reported a timeout.
+const responseMargin = 500 * time.Millisecond
+
+// awaitLeaders waits until the leaders of a topic's partitions from first on are serving, or ctx is about to end, so that clients can use
+// them immediately. Each remote leader is probed with one ListOffsets request.
 func (h *Handlers) awaitLeaders(ctx context.Context, id record.TopicID, first int) {
+	if deadline, ok := ctx.Deadline(); ok {
+		var cancel context.CancelFunc
+		ctx, cancel = context.WithDeadline(ctx, deadline.Add(-responseMargin))
+		defer cancel()
+	}
 	for backoff := minBackoff; ; backoff = min(2*backoff, maxBackoff) {
 		t := h.Metadata.Image().TopicByID(id)
 		if t == nil || h.leadersReady(ctx, t, first) || !sleep(ctx, backoff) {
@@ -44,15 +53,15 @@ func (h *Handlers) awaitLeaders(ctx context.Context, id record.TopicID, first in
 	}
 }
 
-// leadersReady reports whether all leaders are serving. Leaderless partitions are skipped. It begins with the last partition, which
-// is created last, so that a poll is cheap until then.
+// leadersReady reports whether all leaders are serving. It skips leaderless partitions, and leaders with a full disk, which may
+// be unable to create their logs. It begins with the last partition, which is created last, so that a poll is cheap until then.
 func (h *Handlers) leadersReady(ctx context.Context, t *metadata.Topic, first int) bool {
 	remote := map[int32][]int32{}
 	for n := len(t.Partitions) - 1; n >= first; n-- {
 		p := t.Partitions[n]
-		switch p.Leader {
-		case metadata.NoNode:
-		case h.Node.ID:
+		switch {
+		case p.Leader == metadata.NoNode, h.diskIsFull(p.Leader):
+		case p.Leader == h.Node.ID:
 			s, ok := h.Replicas.State(record.PartitionID{Topic: t.ID, Partition: int32(n)})
 			if !ok || !s.Leader || s.LeaderEpoch < p.LeaderEpoch {
 				return false

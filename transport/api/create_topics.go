@@ -15,7 +15,7 @@ import (
 	"cordwood/transport/dialect"
 )
 
-// handleCreateTopics creates topics, and responds once their leaders are serving or the request times out.
+// handleCreateTopics creates topics, and responds once their leaders are serving or the request is about to time out.
 //
 // v4 lets -1 stand for the default number of partitions and replicas (KIP-464).
 // v5 returns the configs of the new topic (KIP-525).

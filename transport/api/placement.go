@@ -11,6 +11,12 @@ type fitnessReporter interface {
 	Fitness(node int32) metadata.Fitness
 }
 
+// diskIsFull reports whether a node's latest heartbeat says so. Only the controller knows.
+func (h *Handlers) diskIsFull(node int32) bool {
+	reporter, reports := h.Controller.(fitnessReporter)
+	return reports && reporter.Fitness(node) == metadata.Unfit
+}
+
 // place assigns replicas to new partitions. It avoids nodes that are drained, short of disk space or at their partition limit.
 func (h *Handlers) place(img *metadata.Image, partitions, replication int) ([][]int32, error) {
 	reporter, reports := h.Controller.(fitnessReporter)
