@@ -4,6 +4,7 @@ import (
 	"encoding/binary"
 	"errors"
 	"fmt"
+	"strings"
 	"sync"
 	"sync/atomic"
 	"syscall"
@@ -54,7 +55,7 @@ func (s *Store) write(what string, f func() error) error {
 	s.mu.Unlock()
 	err := f()
 	// ENOSPC is safe to retry: bbolt has rolled back the transaction, and nothing was acknowledged.
-	if err != nil && noSpace(err) && s.freeReserve != nil && s.freeReserve() {
+	if noSpace(err) && s.freeReserve != nil && s.freeReserve() {
 		err = f()
 	}
 	if err == nil {
@@ -75,7 +76,15 @@ func (s *Store) write(what string, f func() error) error {
 
 // noSpace reports whether a write failed only because the disk is full.
 func noSpace(err error) bool {
-	return errors.Is(err, syscall.ENOSPC) || errors.Is(err, syscall.EDQUOT)
+	if err == nil {
+		return false
+	}
+	for _, cause := range []syscall.Errno{syscall.ENOSPC, syscall.EDQUOT} {
+		if errors.Is(err, cause) || strings.HasSuffix(err.Error(), ": "+cause.Error()) { // when bbolt grows its file, it keeps only the text
+			return true
+		}
+	}
+	return false
 }
 
 // Stalled returns how long the oldest write in flight has taken so far, 0 without one.
