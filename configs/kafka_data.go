@@ -8,6 +8,8 @@ import (
 	"regexp"
 	"slices"
 	"strings"
+
+	"github.com/prometheus/procfs"
 )
 
 // translationMarker is the file that marks a data directory as created from Kafka's variables. Only its existence matters.
@@ -78,15 +80,22 @@ func (m machine) holdsKafkaData(dir string) bool {
 		(writtenByKafka.Match(meta) || m.has(dir, "__cluster_metadata-0", "bootstrap.checkpoint", ".kafka_cleanshutdown"))
 }
 
-// mountPoints returns all mount points except the root.
-func (m machine) mountPoints() (mounts []string) {
-	table, _ := os.ReadFile(m.path("/proc/self/mountinfo")) // only Linux has it, and the images run only there
-	for line := range strings.Lines(string(table)) {
-		if fields := strings.Fields(line); len(fields) > 4 && fields[4] != "/" {
-			mounts = append(mounts, fields[4])
+// mountPoints returns all mount points except the root. Only Linux lists them, and the images run only there.
+func (m machine) mountPoints() (points []string, err error) {
+	var mounts []*procfs.MountInfo
+	proc, err := procfs.NewFS(m.path("/proc"))
+	if err == nil {
+		mounts, err = proc.GetMounts()
+	}
+	if errors.Is(err, fs.ErrNotExist) {
+		return nil, nil
+	}
+	for _, mount := range mounts {
+		if mount.MountPoint != "/" {
+			points = append(points, mount.MountPoint)
 		}
 	}
-	return mounts
+	return points, err
 }
 
 // within reports whether path is one of dirs or below one.
@@ -96,7 +105,7 @@ func within(path string, dirs []string) bool {
 
 // mountedDataDirs returns those of imageDataDirs that are on a volume.
 func (m machine) mountedDataDirs() (dirs []string) {
-	mounts := m.mountPoints()
+	mounts, _ := m.mountPoints() // chooseDataDir reports an error
 	for _, paths := range imageDataDirs {
 		if slices.ContainsFunc(paths, func(p string) bool { return slices.Contains(mounts, p) }) {
 			dirs = append(dirs, paths[0])
@@ -116,7 +125,10 @@ func (t *translation) chooseDataDir(m machine, mounted []string) {
 	if inUse := slices.DeleteFunc(slices.Clone(mounted), func(dir string) bool { return !m.translated(dir) }); len(inUse) > 0 {
 		mounted = inUse
 	}
-	mounts := m.mountPoints()
+	mounts, err := m.mountPoints()
+	if err != nil {
+		t.warn(keyDataDir, "may not be on a volume, because the mounts are unknown: %v", err)
+	}
 	// Confluent's and Bitnami's images always set log.dirs, which overrides log.dir.
 	if p, set := t.settings[keyDataDir]; set && p.origin == t.props["log.dir"].origin && m.inImage() && len(mounted) > 0 &&
 		!within(p.value, mounts) && !m.translated(p.value) {

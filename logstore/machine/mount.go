@@ -3,9 +3,10 @@ package machine
 import (
 	"errors"
 	"io/fs"
-	"os"
 	"path/filepath"
 	"strings"
+
+	"github.com/prometheus/procfs"
 )
 
 // Mount is the file system that holds a directory. It is empty on systems without mountinfo.
@@ -13,9 +14,6 @@ type Mount struct {
 	FileSystem string // its type, such as ext4
 	Device     string // such as /dev/sda1; for a file system without a device, what the mount names instead
 }
-
-// mounts lists what is mounted for this process.
-const mounts = "/proc/self/mountinfo"
 
 // PlaceOf finds the file system of a directory.
 func PlaceOf(dir string) (Mount, error) {
@@ -26,25 +24,20 @@ func PlaceOf(dir string) (Mount, error) {
 	if err != nil {
 		return Mount{}, err
 	}
-	b, err := os.ReadFile(mounts)
+	mounts, err := procfs.GetMounts()
 	if errors.Is(err, fs.ErrNotExist) {
 		return Mount{}, nil
 	}
-	return findMount(string(b), dir), err
+	return findMount(mounts, dir), err
 }
 
 // findMount returns the mount with the longest path above dir. Of several at one path, the last one hides the others.
-func findMount(mountinfo, dir string) (p Mount) {
+func findMount(mounts []*procfs.MountInfo, dir string) (p Mount) {
 	longest := -1
-	for line := range strings.Lines(mountinfo) {
-		before, after, ok := strings.Cut(line, " - ")
-		where, what := strings.Fields(before), strings.Fields(after)
-		if !ok || len(where) < 5 || len(what) < 2 {
-			continue
-		}
-		at := unescape(where[4])
+	for _, m := range mounts {
+		at := unescape(m.MountPoint)
 		if inside := dir == at || strings.HasPrefix(dir, strings.TrimSuffix(at, "/")+"/"); inside && len(at) >= longest {
-			longest, p = len(at), Mount{FileSystem: what[0], Device: unescape(what[1])}
+			longest, p = len(at), Mount{FileSystem: m.FSType, Device: unescape(m.Source)}
 		}
 	}
 	return p
