@@ -30,6 +30,7 @@ func (l *Log) Append(batch []byte, h *record.Header, epoch int32, fromZero bool)
 	if err != nil || info.Duplicate {
 		return info, err
 	}
+	l.dir.countAppend(cfg, h.Size())
 	return info, l.flushDue(cfg)
 }
 
@@ -106,10 +107,11 @@ func (l *Log) AppendReplica(batches []byte, maxEpoch int32) (end int64, err erro
 	if err := l.writable(); err != nil {
 		return l.EndOffset(), err
 	}
-	if err := l.dir.checkReplicaSpace(); err != nil {
+	cfg := l.config.Load()
+	if err := l.dir.checkFetchedSpace(cfg, batches); err != nil {
 		return l.EndOffset(), err
 	}
-	cfg := l.config.Load()
+	l.dir.countAppend(cfg, int64(len(batches)))
 	l.mu.Lock()
 	err = l.appendAll(cfg, batches, maxEpoch)
 	end = l.view.Load().end

@@ -17,6 +17,7 @@ func (d *Dir) CloseClean(ctx context.Context) error {
 	if err := d.checkOnline(); err != nil {
 		return errors.Join(err, d.Close())
 	}
+	d.lendReserve()
 	s, err := d.finalize(ctx)
 	if err == nil {
 		err = d.checkpoint(true)

@@ -46,7 +46,7 @@ func (d *Dir) CreateAll(all []*Creation) {
 		}
 	}
 	once(d.checkOnline)
-	once(d.checkReplicaSpace)
+	once(func() error { return d.checkCreationSpace(len(pending)) })
 	each(func(c *Creation) error { return d.removeFromCheckpoint(c.ID) })
 	once(func() error {
 		rows := make([]hostedEntry, len(pending))

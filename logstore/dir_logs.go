@@ -201,7 +201,7 @@ func (d *Dir) scheduleDelete(dir string, tp topicPartition, id record.PartitionI
 	if err := d.fs.RemoveAll(to); err != nil {
 		return d.handleError(err)
 	}
-	if err := d.handleError(d.fs.Rename(dir, to)); err != nil {
+	if err := d.handleError(d.withReserve(func() error { return d.fs.Rename(dir, to) })); err != nil {
 		return fmt.Errorf("delete %s: %w", tp.dirName(), err)
 	}
 	if err := d.handleError(syncDir(d.fs, d.path)); err != nil {
@@ -230,7 +230,7 @@ func (f *Found) park(message string) error {
 	if _, err := f.dir.fs.Stat(to); err == nil { // an earlier log of this partition
 		to = fmt.Sprintf("%s.%s%s", f.path, record.NewTopicID(), straySuffix)
 	}
-	if err := f.dir.handleError(f.dir.fs.Rename(f.path, to)); err != nil {
+	if err := f.dir.handleError(f.dir.withReserve(func() error { return f.dir.fs.Rename(f.path, to) })); err != nil {
 		return fmt.Errorf("park %s: %w", f.tp.dirName(), err)
 	}
 	if err := f.dir.handleError(syncDir(f.dir.fs, f.dir.path)); err != nil {

@@ -3,7 +3,6 @@ package logstore
 import (
 	"errors"
 	"fmt"
-	"io/fs"
 	"sync/atomic"
 	"syscall"
 	"time"
@@ -18,16 +17,28 @@ type diskState struct {
 	low     atomic.Bool           // free space is below DiskStop
 	free    atomic.Int64
 	total   atomic.Int64
-	// internalStop is the free space below which internal topics are rejected too. It is set when the disk becomes low.
-	internalStop atomic.Int64
-	reserveLent  atomic.Bool // see lendReserve
+	needed  atomic.Int64 // see SpaceNeeded
+
+	// See checkInternalSpace.
+	internalStop  atomic.Int64 // half of the space that was free when the disk became low or full
+	internalBytes atomic.Int64 // written since then
+	exhausted     atomic.Bool  // a write ran out of space on a disk that was full already; cleared by checkUsage
+
+	reserveLent atomic.Bool // see lendReserve
+}
+
+// beginShortage gives internal topics a new share of the free space.
+func (s *diskState) beginShortage() {
+	s.internalStop.Store(s.free.Load() / 2) // not of DiskStop: the disk may be far below that already
+	s.internalBytes.Store(0)
 }
 
 // usageInterval is how often Tick reads the disk's usage. fullMargin is how much must be free, beside the reserve,
-// before a full directory accepts records again.
+// before a full directory accepts records again. emptyLogBytes is a generous estimate of what a new log takes.
 const (
 	usageInterval = time.Second
 	fullMargin    = 1 << 20
+	emptyLogBytes = 32 << 10
 )
 
 // State returns free and total bytes of the disk (-1 if unknown), and whether the directory failed or is full.
@@ -37,6 +48,10 @@ func (d *Dir) State() (free, total int64, offline, full bool) {
 
 // DiskStop returns DirOptions.DiskStop.
 func (d *Dir) DiskStop() int64 { return d.opt.DiskStop }
+
+// SpaceNeeded returns how many bytes must be free for the directory to accept clients' records: DiskStop, and what it takes to restore a
+// released reserve.
+func (d *Dir) SpaceNeeded() int64 { return d.state.needed.Load() }
 
 // checkOnline returns an error once the directory has failed.
 func (d *Dir) checkOnline() error {
@@ -54,13 +69,69 @@ func (d *Dir) checkClientSpace() error {
 	return d.checkReplicaSpace()
 }
 
-// checkInternalSpace rejects records of internal topics once they have used their share of a nearly full disk. Until then consumers can
-// join groups and commit, and so catch up.
+// checkInternalSpace rejects records of internal topics once they have used their share of a full or nearly full disk. Until then consumers
+// can join groups and commit, and so catch up. The share is half of the free space, and what another program takes does not count as used.
 func (d *Dir) checkInternalSpace() error {
-	if stop := d.state.internalStop.Load(); d.state.low.Load() && d.state.free.Load() < stop {
+	s := &d.state
+	full, free := s.full.Load(), s.free.Load()
+	if !full && !s.low.Load() {
+		return nil
+	}
+	shortageMeasured := free >= 0 && free < s.needed.Load() // else a quota or the inodes have run out, and nothing tells what is left
+	if full && (!shortageMeasured || s.exhausted.Load()) {
+		return d.checkReplicaSpace()
+	}
+	if stop := s.internalStop.Load(); free < stop && s.internalBytes.Load() >= free {
 		return fmt.Errorf("%w: less than %d bytes are free in %s, the minimum for internal topics", record.ErrDirFull, stop, d.path)
 	}
+	return nil
+}
+
+// checkCreationSpace lets a full disk create n logs from the share of internal topics, which may not exist yet themselves.
+func (d *Dir) checkCreationSpace(n int) error {
+	if !d.state.full.Load() {
+		return nil
+	}
+	bytes := int64(n) * emptyLogBytes
+	if d.checkInternalSpace() != nil || d.state.free.Load() < bytes {
+		return d.checkReplicaSpace()
+	}
+	d.state.internalBytes.Add(bytes)
+	return nil
+}
+
+// checkFetchedSpace rejects a leader's batches on a full disk, except those that a leader on such a disk would write too.
+func (d *Dir) checkFetchedSpace(cfg *LogConfig, batches []byte) error {
+	switch {
+	case !d.state.full.Load():
+		return nil
+	case cfg.Internal:
+		return d.checkInternalSpace()
+	case onlyMarkers(batches):
+		return nil
+	}
 	return d.checkReplicaSpace()
+}
+
+// onlyMarkers reports whether there are batches, and all are epoch markers or transaction markers.
+func onlyMarkers(batches []byte) bool {
+	for {
+		h, err := record.ParseHeader(batches)
+		if err != nil || !h.IsControl() {
+			return false
+		}
+		if h.Size() >= int64(len(batches)) {
+			return true
+		}
+		batches = batches[h.Size():]
+	}
+}
+
+// countAppend charges an append to the share of internal topics.
+func (d *Dir) countAppend(cfg *LogConfig, bytes int64) {
+	if cfg.Internal {
+		d.state.internalBytes.Add(bytes)
+	}
 }
 
 // checkReplicaSpace rejects records on a full disk.
@@ -79,16 +150,23 @@ func (d *Dir) handleError(err error) error {
 	}
 	var sync *syncError
 	if !errors.As(err, &sync) && isNoSpace(err) {
-		if d.state.full.CompareAndSwap(false, true) {
-			d.logger.Warn("disk full: refusing appends", "dir", d.path, "err", err)
-			d.freeReserve()
-		}
+		d.markFull(err)
 		return fmt.Errorf("%w: %w", record.ErrDirFull, err)
 	}
 	if !errors.As(err, &sync) && (errors.Is(err, syscall.EMFILE) || errors.Is(err, syscall.ENFILE)) {
 		return fmt.Errorf("%w: %w", record.ErrNoDescriptor, err)
 	}
 	return d.markOffline(err)
+}
+
+// markFull rejects appends from now on, and releases most of the reserve.
+func (d *Dir) markFull(cause error) {
+	if !d.state.full.CompareAndSwap(false, true) {
+		d.state.exhausted.Store(true)
+		return
+	}
+	d.logger.Warn("disk full: refusing appends", "dir", d.path, "err", cause)
+	d.shrinkReserve()
 }
 
 // isNoSpace reports whether a disk or a quota is full.
@@ -110,94 +188,20 @@ func (d *Dir) markOffline(err error) error {
 	return fmt.Errorf("%w: %w", record.ErrDirOffline, err)
 }
 
-// FreeReserve deletes the reserve file and marks the directory full, on behalf of another store that ran out of space on the same
-// disk. It reports whether there was a reserve. Any goroutine may call it.
-func (d *Dir) FreeReserve() bool {
-	_, err := d.fs.Stat(d.file(reserveFile))
-	had := err == nil
-	if d.state.full.CompareAndSwap(false, true) {
-		d.logger.Warn("disk full: refusing appends", "dir", d.path)
-	}
-	d.freeReserve()
-	return had
-}
-
-// withReserve runs a write that startup requires. If the disk is full, which may have happened while the node was down, it frees the
-// reserve and retries once.
-func (d *Dir) withReserve(write func() error) error {
-	err := write()
-	var sync *syncError
-	if err == nil || errors.As(err, &sync) || !isNoSpace(err) || !d.FreeReserve() {
-		return err
-	}
-	return write()
-}
-
-// lendReserve frees the reserve until Registered if little else is free. Recovery writes indexes and snapshots, and a node that cannot
-// start cannot delete records either.
-func (d *Dir) lendReserve() {
-	if free, _, err := d.fs.Usage(d.path); err == nil && free < d.opt.Reserve {
-		d.state.reserveLent.Store(true)
-		d.freeReserve()
-	}
-}
-
-// restoreReserve ends lendReserve. The caller holds filesMu.
-func (d *Dir) restoreReserve() error {
-	if !d.state.reserveLent.Swap(false) || d.state.full.Load() { // checkUsage restores that of a full disk
-		return nil
-	}
-	return d.makeReserve()
-}
-
-// freeReserve frees space for the metadata log.
-func (d *Dir) freeReserve() {
-	if err := d.fs.Remove(d.file(reserveFile)); err != nil && !errors.Is(err, fs.ErrNotExist) {
-		d.logger.Warn("failed to remove the reserve file", "dir", d.path, "err", err)
-	}
-}
-
-// makeReserve writes the reserve file unless it exists at its size. A disk without space for it counts as full.
-func (d *Dir) makeReserve() error {
-	name := d.file(reserveFile)
-	info, err := d.fs.Stat(name)
-	if err == nil && info.Size() == d.opt.Reserve {
-		return nil
-	}
-	if err == nil {
-		if err := d.fs.Remove(name); err != nil {
-			return err
-		}
-	}
-	if d.opt.Reserve == 0 {
-		return nil
-	}
-	err = d.writeReserve(name)
-	if err != nil && isNoSpace(err) {
-		d.state.full.Store(true)
-		d.freeReserve()
-		d.logger.Warn("no space for the reserve file: refusing appends", "dir", d.path, "bytes", d.opt.Reserve)
-		return nil
-	}
-	return err
-}
-
-func (d *Dir) writeReserve(name string) error {
-	f, err := d.fs.Create(name)
+// readUsage updates the free and total bytes, and SpaceNeeded. It returns the free bytes, or -1 if they are unknown.
+func (d *Dir) readUsage() int64 {
+	free, total, err := d.fs.Usage(d.path)
 	if err != nil {
-		return err
+		free, total = -1, -1
 	}
-	defer f.Close()
-	buf := getBuf(chunkSize)
-	defer putBuf(buf)
-	b := (*buf)[:chunkSize]
-	clear(b)
-	for at := int64(0); at < d.opt.Reserve; at += int64(len(b)) {
-		if _, err := f.WriteAt(b[:min(int64(len(b)), d.opt.Reserve-at)], at); err != nil {
-			return err
-		}
+	d.state.free.Store(free)
+	d.state.total.Store(total)
+	needed := d.opt.DiskStop
+	if d.state.full.Load() {
+		needed = max(needed, fullMargin) + d.missingReserve()
 	}
-	return nil
+	d.state.needed.Store(needed)
+	return free
 }
 
 // checkUsage reads the disk's usage and updates the directory's states. The caller holds filesMu.
@@ -206,15 +210,12 @@ func (d *Dir) checkUsage(now time.Time) {
 		return
 	}
 	d.usageCheckedAt = now
-	free, total, err := d.fs.Usage(d.path)
-	if err != nil {
-		free, total = -1, -1
-	}
-	d.state.free.Store(free)
-	d.state.total.Store(total)
-	low := err == nil && free < d.opt.DiskStop
+	d.state.exhausted.Store(false)
+	free := d.readUsage()
+	known := free >= 0
+	low := known && free < d.opt.DiskStop
 	if low && !d.state.low.Load() {
-		d.state.internalStop.Store(free / 2) // not of DiskStop: the disk may be far below that already
+		d.state.beginShortage()
 	}
 	switch changed := d.state.low.CompareAndSwap(!low, low); {
 	case changed && low:
@@ -222,15 +223,11 @@ func (d *Dir) checkUsage(now time.Time) {
 	case changed:
 		d.logger.Info("enough free disk space again: accepting produce requests", "dir", d.path, "free", free, "minimum", d.opt.DiskStop)
 	}
-	if !d.state.full.Load() || d.state.reserveLent.Load() || free < d.opt.Reserve+fullMargin {
-		return
-	}
-	if err := d.makeReserve(); err != nil {
-		_ = d.markOffline(err)
-		return
-	}
-	if _, err := d.fs.Stat(d.file(reserveFile)); err == nil || d.opt.Reserve == 0 {
-		d.state.full.Store(false)
-		d.logger.Info("disk space is available again: accepting appends", "dir", d.path, "free", free)
+	switch {
+	case d.state.reserveLent.Load():
+	case d.state.full.Load():
+		d.refillReserve(free)
+	case known && free < min(fullMargin, d.lastReserve()): // a node that rejects writes would never see one fail
+		d.markFull(syscall.ENOSPC)
 	}
 }

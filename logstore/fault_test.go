@@ -229,8 +229,8 @@ func TestFullDiskRefusesAppendsAndRecovers(t *testing.T) {
 	if !errors.Is(err, record.ErrDirFull) {
 		t.Fatal(err)
 	}
-	if _, err := d.mem.Stat("data/" + reserveFile); err == nil {
-		t.Fatal("the reserve was not freed")
+	if size := dir.reserveSize(); size != opt.Reserve/8 {
+		t.Fatalf("%d bytes of the reserve are left", size)
 	}
 	end := l.EndOffset()
 	readAll(t, l, 0, end, 1<<20)

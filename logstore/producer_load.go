@@ -294,7 +294,11 @@ func (l *Log) syncSnapshot(offset int64) error {
 // them. That of the first segment is all that is left of the producers of deleted batches.
 func (l *Log) pruneSnapshots(segs []*segment, start, end int64) error {
 	if end > start || len(l.producers.byID) > 0 {
-		if err := l.writeSnapshot(end); err != nil {
+		err := l.writeSnapshot(end)
+		if errors.Is(err, record.ErrDirFull) {
+			return nil // the older ones still serve
+		}
+		if err != nil {
 			return err
 		}
 	}

@@ -29,12 +29,7 @@ func (l *Log) raiseStart(start int64) error {
 	if start > v.end {
 		return l.wrapErr("raise the start of", fmt.Errorf("%w: %d is above the end %d", record.ErrOffsetOutOfRange, start, v.end))
 	}
-	if err := l.prepareStart(start); err != nil {
-		return err
-	}
-	s := *l.state.Load()
-	s.startEpoch, s.start = l.EpochAt(start-1), start
-	if err := l.writeState(s); err != nil { // the start offset and its epoch must be durable before any segment is deleted
+	if err := l.dir.withReserve(func() error { return l.storeStart(start) }); err != nil {
 		return err
 	}
 	l.mu.Lock()
@@ -44,10 +39,20 @@ func (l *Log) raiseStart(start int64) error {
 	l.markChanged()
 	removed, err := l.dropBelow(start)
 	l.mu.Unlock()
-	if err != nil {
+	if err != nil && !errors.Is(err, record.ErrDirFull) {
 		return err
 	}
-	return l.discard(removed)
+	return l.discard(removed) // a full disk needs that most, and the epoch file may keep entries below the start
+}
+
+// storeStart makes a new start offset and its epoch durable, as they must be before any segment is deleted. It may be repeated.
+func (l *Log) storeStart(start int64) error {
+	if err := l.prepareStart(start); err != nil {
+		return err
+	}
+	s := *l.state.Load()
+	s.startEpoch, s.start = l.EpochAt(start-1), start
+	return l.writeState(s)
 }
 
 // prepareStart makes the producer snapshot of the first remaining segment durable. It must precede the durable start offset: from then on
@@ -109,11 +114,9 @@ func (l *Log) dropBelow(start int64) (removed []*segment, err error) {
 	})
 	// The epoch file may keep entries below the start until its next change.
 	if es, changed := l.epochs.Load().truncateFromStart(start); changed {
-		if err := l.writeEpochs(es, l.config.Load().Disk); err != nil {
-			return nil, err
-		}
+		err = l.writeEpochs(es, l.config.Load().Disk)
 	}
-	return removed, nil
+	return removed, err
 }
 
 // discard renames the files of segments that left the log. Tick deletes them after file.delete.delay. The caller holds
@@ -133,7 +136,11 @@ func (l *Log) discard(removed []*segment) error {
 		l.dir.handles.drop(s.timeKey())
 		for _, suffix := range []string{logSuffix, indexSuffix, timeSuffix, txnSuffix, txnCRCSuffix} {
 			name := s.sibling(suffix)
-			if err := l.dir.fs.Rename(name, name+deletedSuffix); err != nil {
+			err := l.dir.fs.Rename(name, name+deletedSuffix)
+			if isNoSpace(err) { // the longer name needs space
+				err = l.dir.fs.Remove(name)
+			}
+			if err != nil {
 				if errors.Is(err, fs.ErrNotExist) {
 					continue
 				}

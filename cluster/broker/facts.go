@@ -16,6 +16,7 @@ func (b *Broker) facts() dialect.NodeFacts {
 		Now: b.localWall().UnixMicro(), Up: time.Since(b.begun).Milliseconds(), Files: openDescriptors(), FilesMax: descriptorLimit(),
 		DiskStop: b.cfg.Storage.DiskStop.Int64(), DiskFull: b.replicas.DiskFull(), Drained: b.session.drainedByOperator.Load(),
 	}
+	f.DiskNeeds = b.dir.SpaceNeeded()
 	image := b.controller.Image()
 	f.Losses = b.history.RecentLosses(image, b.wall())
 	f.LostHistory = b.lostHistory()

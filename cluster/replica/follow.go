@@ -155,10 +155,10 @@ func (p *Partition) Answer(seq int64, a partition.FollowerResponse, batches []by
 	p.log.SetHighWatermark(hw)
 	p.noteLeaderStart(a)
 	p.mu.Unlock()
-	if err == nil && start > p.log.StartOffset() {
-		err = p.log.RaiseStart(start)
-		if err != nil {
-			err = p.logFailed(err)
+	mayDelete := err == nil || errors.Is(err, record.ErrDirFull) // deleting is how a full disk recovers
+	if mayDelete && start > p.log.StartOffset() {
+		if raiseErr := p.log.RaiseStart(start); raiseErr != nil {
+			err = p.logFailed(raiseErr)
 		}
 	}
 	p.mu.Lock()

@@ -142,9 +142,8 @@ func (m *Manager) openAtStartup(id record.PartitionID, image *metadata.Image, cl
 		}
 	}
 	err := m.reconcile(id, image)
-	repairAwaitsSpace := errors.Is(err, record.ErrDirFull) && m.periodic.damagedLogOf(id) != nil
-	if repairAwaitsSpace { // it is retried, and must not keep the other replicas from starting
-		m.opt.Logger.Warn("the repair of a damaged replica waits for disk space", "partition", id.String(), "err", err)
+	if errors.Is(err, record.ErrDirFull) { // it is retried, and only a node that starts can delete records
+		m.opt.Logger.Warn("a replica waits for disk space", "partition", id.String(), "err", err)
 		return nil
 	}
 	return err

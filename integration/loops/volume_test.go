@@ -17,7 +17,7 @@ import (
 
 // volumes puts the data directory of every node, none of which has started, on a file system of its own, in a sparse file of volumeBytes.
 // It returns false where this user may not mount one.
-func volumes(t *testing.T, c *e2e.Cluster, volumeBytes int64) bool {
+func volumes(t *testing.T, c *e2e.Cluster, volumeBytes int64, mkfsFlags ...string) bool {
 	t.Helper()
 	for _, n := range c.Nodes {
 		image := image(n)
@@ -25,7 +25,7 @@ func volumes(t *testing.T, c *e2e.Cluster, volumeBytes int64) bool {
 		require.NoError(t, err)
 		require.NoError(t, f.Truncate(volumeBytes))
 		require.NoError(t, f.Close())
-		if out, err := exec.Command("mkfs.ext4", "-q", image).CombinedOutput(); err != nil {
+		if out, err := exec.Command("mkfs.ext4", append(mkfsFlags, "-q", image)...).CombinedOutput(); err != nil {
 			t.Log("NOT TESTED: nodes on volumes, because there is no mkfs.ext4:", err, string(out))
 			return false
 		}

@@ -57,11 +57,12 @@ func (h *Health) addNodes(facts []NodeFacts) {
 func checkNode(f *NodeFacts, all []NodeFacts) (out []finding) {
 	found := func(kind, format string, args ...any) { out = append(out, finding{kind, fmt.Sprintf(format, args...)}) }
 	space := fmt.Sprintf("%s of %s are free in %s", Bytes(f.Free), Bytes(f.Total), f.Dir)
+	needs := max(f.DiskStop, f.DiskNeeds)
 	switch {
-	case f.DiskFull && f.Free >= 0 && !control.DiskLow(f.Free, f.Total, f.DiskStop): // a smaller surplus may be the node's released reserve
+	case f.DiskFull && f.Free >= 0 && !control.DiskLow(f.Free, f.Total, needs): // a smaller surplus may be a released reserve
 		found(DiskFull, "node %d refuses records: a write ran out of space, though %s; check disk quotas and free inodes", f.Node, space)
 	case f.DiskFull:
-		found(DiskFull, "node %d refuses records: %s, and it needs %s; delete records or enlarge the disk", f.Node, space, Bytes(f.DiskStop))
+		found(DiskFull, "node %d refuses records: %s, and it needs %s; delete records or enlarge the disk", f.Node, space, Bytes(needs))
 	case control.DiskLow(f.Free, f.Total, f.DiskStop):
 		found(DiskLow, "node %d refuses records soon: %s, and it needs %s; delete records or enlarge the disk", f.Node, space, Bytes(f.DiskStop))
 	}

@@ -13,6 +13,8 @@ type NodeFacts struct {
 	Drained  bool             `json:"drained,omitempty"`  // an operator has drained it of leaderships
 	Unsound  []UnsoundReplica `json:"unsound,omitempty"`  // replicas on it that are damaged or quarantined
 
+	DiskNeeds int64 `json:"diskNeeds,omitempty"` // DiskStop, and what it takes to restore a released reserve; absent from earlier releases
+
 	Losses []PossibleLoss `json:"losses,omitempty"` // of the last hour: the cluster's, and this process's aborts
 
 	LostHistory string `json:"lostHistory,omitempty"` // the directory with metadata that a rolled-back or restored majority has lost

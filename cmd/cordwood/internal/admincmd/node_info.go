@@ -67,7 +67,7 @@ func viewNode(r *client.NodeReport) *nodeInfoView {
 	if f.Free >= 0 {
 		v.DiskFree = &f.Free
 	}
-	v.Disk = &diskView{Dir: f.Dir, Free: f.Free, Total: f.Total, Minimum: f.DiskStop, Full: f.DiskFull}
+	v.Disk = &diskView{Dir: f.Dir, Free: f.Free, Total: f.Total, Minimum: max(f.DiskStop, f.DiskNeeds), Full: f.DiskFull}
 	if !f.Told {
 		return v
 	}
