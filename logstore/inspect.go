@@ -441,7 +441,7 @@ func (f *Found) scanOne(i int, recoveryPoint int64) error {
 			before = f.state.startEpoch
 		}
 		r := scanSegment(file, s, at, f.gapsBelow, before)
-		if r.kind == corruptUnreadable && !isUnreadable(r.err) {
+		if r.kind == corruptUnreadable && !vfs.IsUnreadable(r.err) {
 			return fmt.Errorf("scan segment %s: %w", segmentPath(f.path, s.base, logSuffix), r.err)
 		}
 		tooHigh, err := f.lastEpochTooHigh(i, file, &r)

@@ -122,9 +122,10 @@ type Log struct {
 	resumeUnstored   atomic.Bool  // resumeFile lacks a point
 	countedProducers atomic.Int64 // this log's part of Dir.ProducerStates
 
-	damage   damageTracker
-	fresh    atomic.Pointer[[2]appendMark] // see markAppend
-	scrubbed atomic.Pointer[ScrubState]
+	damage       damageTracker
+	fresh        atomic.Pointer[[2]appendMark] // see markAppend
+	scrubbed     atomic.Pointer[ScrubState]
+	scrubFailure atomic.Pointer[error] // see ScrubFailure
 
 	remoteEnd       atomic.Int64 // see SetRemoteEnd
 	remoteEndRaised atomic.Bool  // the next tick applies local retention

@@ -8,6 +8,7 @@ import (
 	"math"
 
 	"cordwood/logstore/record"
+	"cordwood/logstore/vfs"
 )
 
 // walker reads batch headers one after another from a range of a file. It skips the records and does not verify
@@ -261,7 +262,7 @@ func (w *window) fill(off int64, n int) error {
 		w.ahead = 0
 	}
 	if err := readFull(w.r, w.buf[:n], off); err != nil {
-		w.unreadable = w.unreadable || isUnreadable(err)
+		w.unreadable = w.unreadable || vfs.IsUnreadable(err)
 		return err
 	}
 	w.n = n

@@ -2,10 +2,12 @@ package logstore
 
 import (
 	"bytes"
+	"cmp"
 	"encoding/json"
 	"errors"
 	"io/fs"
 	"slices"
+	"syscall"
 
 	"cordwood/logstore/record"
 	"cordwood/logstore/vfs"
@@ -74,32 +76,58 @@ type ScrubResult struct {
 }
 
 // Scrub reads the log from the device, up to its current end. It records damaged ranges, and rebuilds the other files if they are wrong.
+// If the system fails a call for another reason than damage, the scrub goes on with the next segment. It then returns the first such
+// error, and does not count as complete.
 func (l *Log) Scrub(opt ScrubOptions) (result ScrubResult, err error) {
 	state := l.ScrubState()
 	if !opt.Resume || state.Began == 0 {
 		state.Began, state.Next = l.dir.wall().UnixMilli(), 0
 	}
+	var failure error
 	for end := l.EndOffset(); state.Next < min(end, l.EndOffset()); {
+		var segmentEnd int64
 		err := l.withView("scrub", func(v *view) error {
 			i := v.find(state.Next)
-			if err := l.scrubSegment(v, i, opt.Throttle, &result); err != nil {
-				return err
-			}
-			_, segmentEnd := v.extent(i)
-			state.Next = max(segmentEnd, state.Next+1)
-			return nil
+			_, segmentEnd = v.extent(i)
+			return l.scrubSegment(v, i, opt.Throttle, &result)
 		})
-		if err == nil && opt.Resume && state.Next < end {
-			err = l.saveScrubState(state)
-		}
-		if err != nil {
+		if err != nil && !l.noteScrubFailure(err) {
 			return result, err
+		}
+		failure = cmp.Or(failure, err)
+		state.Next = max(segmentEnd, state.Next+1)
+		if failure == nil && opt.Resume && state.Next < end {
+			if err := l.saveScrubState(state); err != nil {
+				return result, err
+			}
 		}
 	}
 	if err := l.scrubSmallFiles(&result); err != nil {
+		l.noteScrubFailure(err)
 		return result, l.wrapErr("scrub", err)
 	}
+	if failure != nil {
+		return result, failure
+	}
+	l.scrubFailure.Store(nil)
 	return result, l.saveScrubState(ScrubState{Created: state.Created, Completed: state.Began})
+}
+
+// noteScrubFailure keeps err for ScrubFailure, and reports true, if it is the system's error and the log is still open.
+func (l *Log) noteScrubFailure(err error) bool {
+	if _, ofSystem := errors.AsType[syscall.Errno](err); !ofSystem || l.usable() != nil {
+		return false
+	}
+	l.scrubFailure.Store(&err)
+	return true
+}
+
+// ScrubFailure returns the error that has kept a scrub from checking all of the log, or nil if a later one has completed.
+func (l *Log) ScrubFailure() error {
+	if failure := l.scrubFailure.Load(); failure != nil {
+		return *failure
+	}
+	return nil
 }
 
 func (l *Log) scrubSegment(v *view, i int, throttle func(int) error, result *ScrubResult) error {

@@ -7,9 +7,9 @@ import (
 	"io"
 	"math"
 	"slices"
-	"syscall"
 
 	"cordwood/logstore/record"
+	"cordwood/logstore/vfs"
 )
 
 // boundary is a position between two batches of a segment.
@@ -47,14 +47,9 @@ func newVerifier(file io.ReaderAt, base, size int64) verifier {
 
 func (c *verifier) close() { putBuf(c.buf) }
 
-// isUnreadable reports whether the disk or the file system's own checksums have failed a read.
-func isUnreadable(err error) bool {
-	return errors.Is(err, syscall.EIO) || errors.Is(err, syscall.EBADMSG)
-}
-
 // isDamage reports whether err means that stored bytes are wrong, unreadable or missing.
 func isDamage(err error) bool {
-	return isCorrupt(err) || isUnreadable(err) || errors.Is(err, io.ErrUnexpectedEOF)
+	return isCorrupt(err) || vfs.IsUnreadable(err) || errors.Is(err, io.ErrUnexpectedEOF)
 }
 
 // continues reports whether a batch may follow one that ends at offset.

@@ -176,7 +176,7 @@ func (b *Broker) openDir(ctx context.Context) error {
 		RetentionInterval: b.cfg.Storage.RetentionCheckInterval.Std(), Logger: b.log.With("component", "log"),
 		OnOffline: b.directoryOffline, OnDamage: b.damaged, OnWrite: b.observeDisk,
 		OnSync: func(took time.Duration) { b.fsync.Observe(took.Seconds()); b.observeDisk(took) },
-		Clock:  b.clock, RecordEnds: true, MountID: vfs.MountID(b.cfg.Node.DataDir),
+		Clock:  b.clock, RecordEnds: true, MountID: b.mountID(),
 	})
 	if err != nil {
 		return dirError(b.fs, b.cfg.Node.DataDir, err)
@@ -269,6 +269,21 @@ func (b *Broker) bootID() string {
 		return ""
 	}
 	return string(bytes.TrimSpace(id))
+}
+
+// mountID identifies the mount of the data directory. Without an id (0) a failed file system looks like a crash of the process.
+func (b *Broker) mountID() uint64 {
+	id, err := vfs.LookupMountID(b.cfg.Node.DataDir)
+	if err == nil {
+		return id
+	}
+	level := slog.LevelWarn
+	if errors.Is(err, errors.ErrUnsupported) { // no setting can change that
+		level = slog.LevelInfo
+	}
+	b.log.Log(context.Background(), level, "cannot detect a remount of the data directory: if its file system fails, reboot before you start "+
+		"this node, or lost records go unreported", "dir", b.cfg.Node.DataDir, "err", err)
+	return 0
 }
 
 // readFile reads at most limit bytes. It does not rely on the file size, which is 0 in /proc.

@@ -260,6 +260,8 @@ type faultFile struct {
 	File
 	fs     *Fault
 	handle int64
+
+	uncached bool // see OpenUncached
 }
 
 // faultConn is a faultFile that supports sendfile.
@@ -273,15 +275,19 @@ func (f *faultFile) ReadAt(b []byte, off int64) (int, error) {
 		return 0, err
 	}
 	n, err := f.File.ReadAt(b, off)
-	if n == 0 || !f.fs.set.hasBadSectors(f.Name()) {
+	sectorErr := f.fs.set.badSectorError(f.Name())
+	if n == 0 || sectorErr == nil {
 		return n, err
+	}
+	if !f.uncached {
+		sectorErr = syscall.EIO
 	}
 	readable, checkErr := readableBytes(f.File, off, n)
 	if checkErr != nil {
 		return 0, checkErr
 	}
 	if readable < n {
-		return readable, &fs.PathError{Op: string(OpRead), Path: f.Name(), Err: syscall.EIO}
+		return readable, &fs.PathError{Op: string(OpRead), Path: f.Name(), Err: sectorErr}
 	}
 	return n, err
 }

@@ -15,7 +15,7 @@ func (OS) Identity(name string) (FileID, error) {
 		if errors.Is(err, unix.EINTR) {
 			continue
 		}
-		if errors.Is(err, unix.ENOSYS) || errors.Is(err, unix.EPERM) { // an old kernel or seccomp profile
+		if errors.Is(err, errors.ErrUnsupported) || errors.Is(err, unix.EPERM) || errors.Is(err, unix.EINVAL) { // an old kernel, or a sandbox
 			return identityByStat(name)
 		}
 		if err != nil {

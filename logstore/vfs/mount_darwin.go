@@ -1,4 +1,11 @@
 package vfs
 
-// MountID returns 0: the mounted instance of a file system is known only on Linux.
-func MountID(string) uint64 { return 0 }
+import (
+	"errors"
+	"fmt"
+)
+
+// LookupMountID returns errors.ErrUnsupported: the mounted instance of a file system is known only on Linux.
+func LookupMountID(string) (uint64, error) {
+	return 0, fmt.Errorf("%w: it needs Linux", errors.ErrUnsupported)
+}

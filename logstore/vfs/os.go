@@ -113,8 +113,23 @@ func (OS) Usage(name string) (free, total int64, err error) {
 			break
 		}
 	}
+	if err == nil {
+		free, total, err = usageOf(&st)
+	}
 	if err != nil {
 		return 0, 0, &fs.PathError{Op: "statfs", Path: name, Err: err}
 	}
-	return int64(st.Bavail) * int64(st.Bsize), int64(st.Blocks) * int64(st.Bsize), nil //nolint:unconvert // sizes differ by system
+	return free, total, nil
+}
+
+// maxUsageBytes limits the results of Usage. Elastic file systems report sizes near 2^63 or 2^64, and callers add those of several nodes.
+const maxUsageBytes = 1 << 56
+
+func usageOf(st *unix.Statfs_t) (free, total int64, err error) {
+	unit := blockUnit(st)
+	if st.Blocks == 0 || unit == 0 { // FUSE without statfs, ramfs, tmpfs without a limit: not a full disk
+		return 0, 0, errors.ErrUnsupported
+	}
+	bytes := func(blocks uint64) int64 { return int64(min(blocks, maxUsageBytes/unit) * unit) }
+	return bytes(st.Bavail), bytes(st.Blocks), nil
 }

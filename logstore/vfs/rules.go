@@ -4,11 +4,14 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"maps"
 	"path"
 	"strings"
 	"sync"
 	"syscall"
 	"time"
+
+	"golang.org/x/sys/unix"
 )
 
 // Op names a call of FS or File in the rules of Fault.
@@ -52,11 +55,12 @@ type Rule struct {
 	Path  string   `json:"path,omitempty"`  // glob (path.Match) for as many last elements of the name as it has itself; any name if empty
 	Skip  int      `json:"skip,omitempty"`  // matching calls that pass before the first one is affected
 	Times int      `json:"times,omitempty"` // how many are affected; 0: all that follow
-	Error string   `json:"error,omitempty"` // EIO, ENOSPC, EDQUOT, EROFS, EACCES, EMFILE; none when empty
+	Error string   `json:"error,omitempty"` // any of the system's error names, such as EIO or ENOSPC; none when empty
 	Short int      `json:"short,omitempty"` // bytes that a failing write leaves behind
 	Delay Duration `json:"delay,omitempty"` // wait before the call
 
-	// BadSectors makes reads fail with EIO where they overlap a sector of MarkBadSectors. Such a rule has no other field but Path.
+	// BadSectors makes reads fail where they overlap a sector of MarkBadSectors: with EIO, or after OpenUncached with Error, which is
+	// ENODATA by default. Such a rule has no other fields but Path and Error.
 	BadSectors bool `json:"badSectors,omitempty"`
 }
 
@@ -73,10 +77,17 @@ func (d *Duration) UnmarshalText(b []byte) error {
 // MarshalText writes the form that UnmarshalText reads.
 func (d Duration) MarshalText() ([]byte, error) { return []byte(time.Duration(d).String()), nil }
 
-var ruleErrors = map[string]error{
-	"": nil, "EIO": syscall.EIO, "ENOSPC": syscall.ENOSPC, "EDQUOT": syscall.EDQUOT, "EROFS": syscall.EROFS,
-	"EACCES": syscall.EACCES, "EMFILE": syscall.EMFILE,
-}
+// ruleErrors has every error of the system by its name. unix.ErrnoName knows only one where there are two.
+var ruleErrors = func() map[string]error {
+	byName := map[string]error{"": nil, "EOPNOTSUPP": syscall.EOPNOTSUPP}
+	maps.Copy(byName, systemErrorAliases)
+	for errno := syscall.Errno(1); errno < 256; errno++ {
+		if name := unix.ErrnoName(errno); name != "" {
+			byName[name] = errno
+		}
+	}
+	return byName
+}()
 
 func (r *Rule) check() error {
 	_, known := knownOps[r.Op]
@@ -91,8 +102,8 @@ func (r *Rule) check() error {
 		return fmt.Errorf("path %q: %w", r.Path, globErr)
 	case r.Skip < 0 || r.Times < 0 || r.Short < 0 || r.Delay < 0:
 		return errors.New("negative number")
-	case r.BadSectors && *r != Rule{BadSectors: true, Path: r.Path}:
-		return errors.New("badSectors can be combined only with path")
+	case r.BadSectors && *r != Rule{BadSectors: true, Path: r.Path, Error: r.Error}:
+		return errors.New("badSectors can be combined only with path and error")
 	}
 	return nil
 }
@@ -156,7 +167,7 @@ func (s *ruleSet) evaluate(op Op, name string) (v injection) {
 	s.calls[op]++
 	for i := range s.rules {
 		r := &s.rules[i]
-		if !r.matches(op, name) {
+		if r.BadSectors || !r.matches(op, name) {
 			continue
 		}
 		s.seen[i]++

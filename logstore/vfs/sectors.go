@@ -2,6 +2,7 @@ package vfs
 
 import (
 	"bytes"
+	"cmp"
 	"errors"
 	"fmt"
 	"io"
@@ -49,17 +50,21 @@ func readableBytes(f File, off int64, n int) (int, error) {
 // minBadSector is the length from which on the last, partial sector of a file can be told from ordinary data.
 const minBadSector = 8
 
-// hasBadSectors reports whether a rule with BadSectors names the file.
-func (s *ruleSet) hasBadSectors(name string) bool {
+// badSectorError returns the error of an uncached read of the file's bad sectors, or nil if no rule with BadSectors names the file.
+func (s *ruleSet) badSectorError(name string) error {
 	s.mu.Lock()
 	defer s.mu.Unlock()
-	return slices.ContainsFunc(s.rules, func(r Rule) bool { return r.BadSectors && r.matches(OpRead, name) })
+	i := slices.IndexFunc(s.rules, func(r Rule) bool { return r.BadSectors && r.matches(OpRead, name) })
+	if i < 0 {
+		return nil
+	}
+	return ruleErrors[cmp.Or(s.rules[i].Error, "ENODATA")]
 }
 
 // SyscallConn refuses sendfile while the file may have bad sectors, so that the caller reads it with ReadAt.
 func (f *faultConn) SyscallConn() (syscall.RawConn, error) {
 	f.fs.reread()
-	if f.fs.set.hasBadSectors(f.Name()) {
+	if f.fs.set.badSectorError(f.Name()) != nil {
 		return nil, errors.ErrUnsupported
 	}
 	return f.Conn.SyscallConn()

@@ -38,7 +38,7 @@ func TestBadSectorsFailReadsUntilOverwritten(t *testing.T) {
 		require.NoError(t, fsys.Rename(dir+"/a.log", dir+"/b.log"))
 		f, err = OpenUncached(fsys, dir+"/b.log")
 		require.NoError(t, err)
-		read(0, len(data), 2*sector, syscall.EIO)
+		read(0, len(data), 2*sector, syscall.ENODATA)
 		require.NoError(t, f.Close())
 		require.NoError(t, WriteFile(fsys, dir+"/b.log", []byte(data)))
 		require.Equal(t, data, content(t, fsys, dir+"/b.log"))

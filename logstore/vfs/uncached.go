@@ -15,5 +15,12 @@ func OpenUncached(fsys FS, name string) (File, error) {
 }
 
 func (f *Fault) openUncached(name string) (File, error) {
-	return f.open(OpOpen, name, func(name string) (File, error) { return OpenUncached(f.inner, name) })
+	if _, err := f.inject(OpOpen, name); err != nil {
+		return nil, err
+	}
+	inner, err := OpenUncached(f.inner, name)
+	if err != nil {
+		return nil, err
+	}
+	return &faultFile{File: inner, fs: f, uncached: true}, nil
 }

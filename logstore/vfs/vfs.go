@@ -25,7 +25,7 @@ type File interface {
 
 // FS is a file system. Paths are slash-separated, and absolute or relative to the process as the operating system's are.
 // All methods may be called concurrently. Errors satisfy errors.Is for fs.ErrNotExist and fs.ErrExist, and for
-// syscall.ENOSPC, EDQUOT and EIO if those were the cause.
+// syscall.ENOSPC, EDQUOT and the errors of IsUnreadable if those were the cause.
 type FS interface {
 	// Create opens for reading and writing, emptying a file that exists.
 	Create(name string) (File, error)
@@ -54,7 +54,7 @@ type FS interface {
 	// Lock takes the exclusive lock on a file, which it creates. It returns ErrLocked if another process or holder has
 	// the lock. Closing the result releases it. The file is never removed.
 	Lock(name string) (io.Closer, error)
-	// Usage reports the free and total bytes of the file system that holds name.
+	// Usage reports the free and total bytes of the file system that holds name. It fails if that reports no size.
 	Usage(name string) (free, total int64, err error)
 	// Identity distinguishes a file from its copies.
 	Identity(name string) (FileID, error)

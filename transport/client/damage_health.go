@@ -82,7 +82,10 @@ func checkDamage(f *NodeFacts) (out []damageFinding) {
 	if d.FoundInDay >= corruptingDisk {
 		found(DiskCorrupting, 1, "node %d has found %d damaged ranges in %s within a day; check its disk and memory", f.Node, d.FoundInDay, f.Dir)
 	}
-	if d.ScrubPeriod > 0 && d.ScrubAge > d.ScrubPeriod {
+	if d.ScrubsFailed > 0 {
+		found(ScrubOverdue, 1, "node %d cannot scrub %s: %s; check the disk of %s", f.Node, plural(int64(d.ScrubsFailed), "log", "logs"),
+			d.ScrubError, f.Dir)
+	} else if d.ScrubPeriod > 0 && d.ScrubAge > d.ScrubPeriod {
 		found(ScrubOverdue, 1, "node %d has not scrubbed a replica for %s, although storage.scrub_period is %s", f.Node,
 			Roughly(time.Duration(d.ScrubAge)*time.Second), Roughly(time.Duration(d.ScrubPeriod)*time.Second))
 	}

@@ -123,6 +123,9 @@ type DamageFacts struct {
 	ScrubPeriod   int64 `json:"scrubPeriodSeconds"`      // 0: the node scrubs only on request
 	ScrubAge      int64 `json:"scrubAgeSeconds"`         // the longest time for which a replica is known to have had no scrub
 	NeverScrubbed int   `json:"neverScrubbed,omitempty"` // replicas
+
+	ScrubsFailed int    `json:"scrubsFailed,omitempty"` // replicas, and raft's files, of which a scrub could not read everything
+	ScrubError   string `json:"scrubError,omitempty"`   // of one of them; it names no topic
 }
 
 // ReplicaRange is a damaged range of a node's replica.

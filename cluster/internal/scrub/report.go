@@ -3,7 +3,9 @@ package scrub
 import (
 	"cmp"
 	"context"
+	"errors"
 	"slices"
+	"syscall"
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
@@ -98,9 +100,19 @@ func (s *Scrubber) Facts() *dialect.DamageFacts {
 			age = min(age, time.Since(s.started)) // the version that created it may have had no scrubber
 		}
 		f.ScrubAge = max(f.ScrubAge, int64(age.Seconds()))
+		addFailure(f, log.ScrubFailure())
 	}
+	addFailure(f, s.knownRaftFailure())
 	s.addSetAside(f)
 	return f
+}
+
+// addFailure counts a scrub that the system has failed. It reports the error without the path, since not every user may see the topic.
+func addFailure(f *dialect.DamageFacts, err error) {
+	if errno, ofSystem := errors.AsType[syscall.Errno](err); ofSystem {
+		f.ScrubsFailed++
+		f.ScrubError = errno.Error()
+	}
 }
 
 func (s *Scrubber) addSetAside(f *dialect.DamageFacts) {

@@ -49,11 +49,12 @@ type Scrubber struct {
 	bytes   atomic.Int64
 	queue   chan *request
 
-	mu         sync.Mutex
-	requests   map[string]*request
-	limiter    pace.Limiter // of all scrubs together
-	raftDamage string
-	found      []int64 // logstore.Dir.RangesFound at each hour of the last day
+	mu          sync.Mutex
+	requests    map[string]*request
+	limiter     pace.Limiter // of all scrubs together
+	raftDamage  string
+	raftFailure error   // of the last scrub of raft's files
+	found       []int64 // logstore.Dir.RangesFound at each hour of the last day
 }
 
 // New returns a Scrubber that reads nothing until Run.
@@ -149,6 +150,9 @@ func (s *Scrubber) throttle(ctx context.Context, n int) error {
 
 func (s *Scrubber) scrubRaft(ctx context.Context) (rebuilt int, damage string, err error) {
 	rebuilt, damage, err = s.opt.ScrubRaft(ctx)
+	s.mu.Lock()
+	s.raftFailure = err
+	s.mu.Unlock()
 	if err != nil {
 		s.opt.Logger.Info("cannot scrub raft's files now", "err", err)
 		return rebuilt, "", err
@@ -166,6 +170,12 @@ func (s *Scrubber) knownRaftDamage() string {
 	s.mu.Lock()
 	defer s.mu.Unlock()
 	return s.raftDamage
+}
+
+func (s *Scrubber) knownRaftFailure() error {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	return s.raftFailure
 }
 
 // sampleFound keeps the counts from which foundInDay subtracts.

@@ -11,7 +11,6 @@ import (
 	"io/fs"
 	"path/filepath"
 	"strings"
-	"syscall"
 
 	"github.com/hashicorp/go-msgpack/v2/codec"
 	"github.com/hashicorp/raft"
@@ -81,7 +80,7 @@ func checkItem(bucket string, k, v []byte) error {
 
 // asDamage makes a missing file or an unreadable sector wrap ErrDamaged. Other errors, such as a lack of descriptors, stay as they are.
 func asDamage(err error) error {
-	if errors.Is(err, fs.ErrNotExist) || errors.Is(err, syscall.EIO) {
+	if errors.Is(err, fs.ErrNotExist) || vfs.IsUnreadable(err) {
 		return Damagedf("%v", err)
 	}
 	return err

@@ -1,0 +1,7 @@
+package vfs
+
+import "syscall"
+
+var systemUnreadableErrors = []error{syscall.EDEVERR}
+
+var systemErrorAliases map[string]error
