@@ -353,6 +353,10 @@ torture-zombie: build ## cut off a leader: consumers must keep their position
 torture-allowed: build ## lose records written with acks=1: allowed; with acks=all: a failure
 	$(TAGGED) ./integration/torture $(E2E) -run TestAcksOneMayLose
 
+.PHONY: torture-starts
+torture-starts: build ## reboots with failed starts, and restarts on full disks: this build must pass, and the release 24c6d06 must fail
+	$(LOOP) -run TestTortureOfStarts
+
 .PHONY: torture-coverage
 torture-coverage: build ## a default run must expire and compact segments, and the duration that it advises must cover every fault (10 min)
 	$(TAGGED) ./integration/torture $(E2E) -run TestDefaultRunSaysWhatItTested

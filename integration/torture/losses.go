@@ -47,7 +47,7 @@ type logLine struct {
 	Partition int32     `json:"partition"`
 	From      int64     `json:"mayBeGoneFrom"`
 	End       int64     `json:"mayBeGoneBelow"` // only if a damaged range was given up
-	First     int64     `json:"firstOffset"`    // in place of From, if the leader aborted an orphaned transaction
+	First     *int64    `json:"firstOffset"`    // in place of From, if the leader aborted an orphaned transaction
 }
 
 const (
@@ -92,20 +92,33 @@ func (r *Remains) parseLog(log io.Reader, h *history.Header) error {
 		if l.Kind != lossKind || givenUp {
 			continue
 		}
-		l.From = max(l.From, l.First)
-		if l.Topic == offsetsTopic {
-			r.Losses = append(r.Losses, history.Loss{Key: history.OffsetsKey, From: l.From, To: noEnd, At: l.Time.Sub(h.Began)})
-		}
-		if l.Topic == workload.DeadLetterTopic {
-			r.Losses = append(r.Losses, history.Loss{Key: history.DeadLettersKey, From: l.From, To: noEnd, At: l.Time.Sub(h.Began)})
-		}
-		for key, k := range h.Keys {
-			if h.Topics[k.Topic].Name == l.Topic && k.Partition == l.Partition {
-				r.Losses = append(r.Losses, history.Loss{Key: key, From: l.From, To: noEnd, At: l.Time.Sub(h.Began)})
-			}
-		}
+		r.addLoss(&l, h)
 	}
 	return lines.Err()
+}
+
+// addLoss adds a node's report, if it is about a topic that the run checks.
+func (r *Remains) addLoss(l *logLine, h *history.Header) {
+	loss := history.Loss{From: l.From, To: noEnd, At: l.Time.Sub(h.Began)}
+	if l.First != nil {
+		loss.From = max(l.From, *l.First)
+		loss.Orphan = true
+	}
+	add := func(key int) {
+		loss.Key = key
+		r.Losses = append(r.Losses, loss)
+	}
+	if l.Topic == offsetsTopic {
+		add(history.OffsetsKey)
+	}
+	if l.Topic == workload.DeadLetterTopic {
+		add(history.DeadLettersKey)
+	}
+	for key, k := range h.Keys {
+		if h.Topics[k.Topic].Name == l.Topic && k.Partition == l.Partition {
+			add(key)
+		}
+	}
 }
 
 // addReplicas adds the replicas of one node.
@@ -125,17 +138,42 @@ func (r *Remains) addReplicas(replicas []history.Copy) {
 func markMediaLosses(losses []history.Loss, replicas []history.Copy, faults []history.Fault, intactTimes []time.Duration) {
 	for i := range losses {
 		l := &losses[i]
-		var since time.Duration
-		for _, w := range intactTimes {
-			if w <= l.At {
-				since = w
-			}
-		}
+		since := lastIntact(intactTimes, l.At)
 		l.Media = slices.ContainsFunc(faults, func(f history.Fault) bool {
-			over := f.End > 0 && f.End < since
-			return nemesis.HitsMedia(f.Name) && f.Start <= l.At && !over && slices.ContainsFunc(replicas, func(c history.Copy) bool {
+			return nemesis.HitsMedia(f.Name) && activeWithin(f, since, l.At) && slices.ContainsFunc(replicas, func(c history.Copy) bool {
 				return c.Key == l.Key && slices.Contains(f.Nodes, c.Node)
 			})
 		})
 	}
+}
+
+// markUnexplainedLosses sets Loss.Unexplained unless a fault that destroys data was active since all replicas were last intact. An orphaned
+// transaction outlasts the repair of the replicas, so any earlier such fault explains it.
+func markUnexplainedLosses(losses []history.Loss, faults []history.Fault, intactTimes []time.Duration) {
+	for i := range losses {
+		l := &losses[i]
+		var since time.Duration
+		if !l.Orphan {
+			since = lastIntact(intactTimes, l.At)
+		}
+		l.Unexplained = !slices.ContainsFunc(faults, func(f history.Fault) bool {
+			return nemesis.Destroys(f.Name) && activeWithin(f, since, l.At)
+		})
+	}
+}
+
+// lastIntact returns the last of the sorted intactTimes up to at, or 0.
+func lastIntact(intactTimes []time.Duration, at time.Duration) (since time.Duration) {
+	for _, intact := range intactTimes {
+		if intact <= at {
+			since = intact
+		}
+	}
+	return since
+}
+
+// activeWithin reports whether a fault was active at some time between from and to.
+func activeWithin(f history.Fault, from, to time.Duration) bool {
+	over := f.End > 0 && f.End < from
+	return f.Start <= to && !over
 }

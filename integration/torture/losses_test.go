@@ -39,7 +39,7 @@ func TestLossOfAbortedOrphanStartsAtItsFirstOffset(t *testing.T) {
 	var r Remains
 	h := &history.Header{Topics: []history.Topic{{Name: "t"}}, Keys: []history.Key{{}}}
 	require.NoError(t, r.parseLog(strings.NewReader(`{"kind":"DataLossPossible","topic":"t","firstOffset":81}`), h))
-	require.Equal(t, []history.Loss{{From: 81, To: noEnd}}, r.Losses)
+	require.Equal(t, []history.Loss{{From: 81, To: noEnd, Orphan: true}}, r.Losses)
 }
 
 func TestRangeThatWasGivenUpExcusesNoLoss(t *testing.T) {
@@ -47,4 +47,23 @@ func TestRangeThatWasGivenUpExcusesNoLoss(t *testing.T) {
 	h := &history.Header{Topics: []history.Topic{{Name: "t"}}, Keys: []history.Key{{}}}
 	require.NoError(t, r.parseLog(strings.NewReader(`{"kind":"DataLossPossible","topic":"t","mayBeGoneFrom":5,"mayBeGoneBelow":7}`), h))
 	require.Empty(t, r.Losses)
+}
+
+func TestOnlyAFaultThatDestroysDataExplainsALoss(t *testing.T) {
+	const s = time.Second
+	for name, c := range map[string]struct {
+		fault               history.Fault
+		orphan, unexplained bool
+	}{
+		"reboot":                   {history.Fault{Name: "reboot", Start: 11 * s, End: 12 * s}, false, true},
+		"power cut":                {history.Fault{Name: "powerall", Start: 11 * s, End: 12 * s}, false, false},
+		"later power cut":          {history.Fault{Name: "powerall", Start: 21 * s}, false, true},
+		"repaired power cut":       {history.Fault{Name: "powerall", Start: 5 * s, End: 6 * s}, false, true},
+		"orphan of a repaired one": {history.Fault{Name: "powerall", Start: 5 * s, End: 6 * s}, true, false},
+		"orphan after a kill":      {history.Fault{Name: "killall", Start: 5 * s, End: 6 * s}, true, true},
+	} {
+		losses := []history.Loss{{At: 20 * s, Orphan: c.orphan}}
+		markUnexplainedLosses(losses, []history.Fault{c.fault}, []time.Duration{0, 10 * s, 30 * s})
+		require.Equal(t, c.unexplained, losses[0].Unexplained, name)
+	}
 }

@@ -208,6 +208,8 @@ func (r *runner) prepare(ctx context.Context) error {
 		return err
 	}
 	h.Began, h.ShareGroup = time.Now(), r.opt.ShareGroup
+	_, existing := r.opt.Place.(*Existing)
+	h.AllFaultsKnown = !existing
 	if err := r.makeClients(h); err != nil {
 		return err
 	}
@@ -324,6 +326,7 @@ func (r *runner) drive(ctx context.Context) (err error) {
 	}
 	r.events = collected.Events
 	markMediaLosses(collected.Losses, collected.Copies, r.rec.faults(), r.intactTimes())
+	markUnexplainedLosses(collected.Losses, r.rec.faults(), r.intactTimes())
 	return r.rec.collected(collected.Copies, collected.Losses)
 }
 

@@ -6,10 +6,13 @@ import (
 )
 
 // Version is the version of the format. Read rejects newer ones, because what they add could change a verdict.
-const Version = 5
+const Version = 6
 
-// untieredVersion is written if no topic is tiered and there is no share group, so that earlier releases can check the history.
-const untieredVersion = 4
+// A history gets the lowest version that can express it, so that earlier releases can check it.
+const (
+	untieredVersion = 4
+	tieredVersion   = 5 // also adds share groups; 6 adds Header.AllFaultsKnown
+)
 
 // Header is the first line of a history and describes the run.
 type Header struct {
@@ -32,6 +35,9 @@ type Header struct {
 
 	// ShareGroup means that a share group read all keys too.
 	ShareGroup bool `json:"shareGroup,omitempty"`
+
+	// AllFaultsKnown means that the run has started the nodes itself, so that nothing but its faults can explain a reported loss.
+	AllFaultsKnown bool `json:"allFaultsKnown,omitempty"`
 }
 
 // Tiered reports whether some topic is tiered.
@@ -173,6 +179,12 @@ type Loss struct {
 	// Media means that disks were lost or damaged, so that fsynced records may be lost too. Otherwise a topic with durability disk
 	// must not lose acknowledged records.
 	Media bool `json:"media,omitempty"`
+
+	// Orphan means that a leader aborted a transaction whose outcome was lost. That can be long after the loss itself.
+	Orphan bool `json:"orphan,omitempty"`
+
+	// Unexplained means that no fault could have destroyed data. It counts only with Header.AllFaultsKnown.
+	Unexplained bool `json:"unexplained,omitempty"`
 }
 
 // Watermark is a high watermark that a client received. The checker ignores one from an older leader epoch than the client has seen

@@ -45,6 +45,8 @@ const (
 	Resurrected  Kind = "resurrected"   // a replica of a compacted topic has a value whose deletion was acknowledged
 	DirtyRead    Kind = "dirty-read"    // a replica has another value at an offset than a client polled there
 
+	FalseLossReport Kind = "false-loss-report" // the cluster reported a possible loss although no fault could have destroyed data
+
 	ShareSkipped       Kind = "share-skipped"        // a share group passed a record that no member received
 	DeadLetterLost     Kind = "dead-letter-lost"     // it passed a record that was delivered, but neither accepted nor a dead letter
 	ShareFinishedTwice Kind = "share-finished-twice" // it confirmed two final acknowledgements of one record
@@ -55,7 +57,7 @@ const (
 // Kinds are all kinds, in the order of reports.
 var Kinds = []Kind{
 	LostWrite, Unseen, LostOnNode, StaleOffset, Resurrected, InconsistentOffsets, AckOffset, DirtyRead, CopiesDiffer, WatermarkBack,
-	Phantom, AbortedRead, ShareSkipped, DeadLetterLost, ShareFinishedTwice, ShareStartBack, ShareLockedTwice,
+	Phantom, AbortedRead, FalseLossReport, ShareSkipped, DeadLetterLost, ShareFinishedTwice, ShareStartBack, ShareLockedTwice,
 	PrecommittedRead, Gap, Miscount, EpochBack, Duplicate, SentTwice, NonmonotonicPoll, PollSkip, IntNonmonotonicPoll,
 	IntPollSkip, NonmonotonicSend, IntNonmonotonicSend, IntSendSkip, G1c, G1cProcess, G1cRealtime, G0, G0Process, G0Realtime,
 }

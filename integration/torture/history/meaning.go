@@ -14,6 +14,7 @@ var meanings = map[Kind]string{
 	DirtyRead:           "A consumer read a record that a replica does not have at that offset.",
 	CopiesDiffer:        "Two replicas of a partition differ below their high watermarks.",
 	WatermarkBack:       "A high watermark went back, so records that were committed no longer are.",
+	FalseLossReport:     "The cluster reported possible data loss although no fault could have destroyed data.",
 	ShareSkipped:        "A share group's start offset passed a record that no member received and that has no dead letter.",
 	DeadLetterLost:      "A share group gave up on a record without writing it to its dead-letter topic.",
 	ShareFinishedTwice:  "A share group confirmed that a record was finished, and later finished it again.",

@@ -32,7 +32,7 @@ var planters = map[Kind]func(*planter) bool{
 	AbortedRead: (*planter).abortedRead, PrecommittedRead: (*planter).precommittedRead, Gap: (*planter).gap,
 	ShareSkipped: (*planter).shareSkipped, DeadLetterLost: (*planter).deadLetterLost, ShareStartBack: (*planter).shareStartBack,
 	ShareFinishedTwice: (*planter).shareFinishedTwice, ShareLockedTwice: (*planter).shareLockedTwice,
-	StaleOffset: (*planter).staleOffset, Resurrected: (*planter).resurrected,
+	StaleOffset: (*planter).staleOffset, Resurrected: (*planter).resurrected, FalseLossReport: (*planter).falseLossReport,
 	Miscount: (*planter).miscount, EpochBack: (*planter).epochBack, Duplicate: (*planter).duplicate, SentTwice: (*planter).sentTwice,
 	NonmonotonicPoll: (*planter).nonmonotonicPoll, PollSkip: (*planter).pollSkip,
 	IntNonmonotonicPoll: (*planter).intNonmonotonicPoll, IntPollSkip: (*planter).intPollSkip,

@@ -196,6 +196,13 @@ func (p *planter) staleOffset() bool {
 	return true
 }
 
+func (p *planter) falseLossReport() bool {
+	t := p.tail()
+	p.h.Header.AllFaultsKnown = true
+	p.h.Losses = append(p.h.Losses, Loss{Key: t.key, To: 1, At: t.start, Unexplained: true})
+	return true
+}
+
 // resurrected adds a compacted topic, of which a replica has lost a tombstone but not the value that it deleted.
 func (p *planter) resurrected() bool {
 	h := &p.h.Header

@@ -54,6 +54,9 @@ func rulesOf(h *History) *rules {
 		r.acksZero = append(r.acksZero, n == 0)
 	}
 	for _, l := range h.Losses {
+		if h.Header.isFalseReport(l) {
+			continue
+		}
 		if l.Key == DeadLettersKey {
 			r.deadLettersLost = true
 			continue

@@ -22,9 +22,13 @@ type Writer struct {
 
 // NewWriter writes the header, with the lowest version that can express it. It buffers all output until Flush or Close.
 func NewWriter(out io.Writer, h Header) (*Writer, error) {
-	h.Version = untieredVersion
-	if h.Tiered() || h.ShareGroup {
+	switch {
+	case h.AllFaultsKnown:
 		h.Version = Version
+	case h.Tiered() || h.ShareGroup:
+		h.Version = tieredVersion
+	default:
+		h.Version = untieredVersion
 	}
 	w := &Writer{out: bufio.NewWriterSize(out, 256<<10)}
 	return w, w.put(line{Header: &h}, nil)

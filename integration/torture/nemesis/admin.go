@@ -22,7 +22,10 @@ type Ask struct {
 	Seeds func() []string
 }
 
-var _ Changes = Ask{}
+var (
+	_ Changes    = Ask{}
+	_ topicAdmin = Ask{}
+)
 
 func (a Ask) do(ctx context.Context, f func(context.Context, *client.Client) error) error {
 	ctx, cancel := context.WithTimeout(ctx, requestTimeout)
@@ -80,5 +83,37 @@ func (a Ask) Remove(ctx context.Context, node int) error {
 			return fmt.Errorf("remove node %d: %w", node, err)
 		}
 		return nil
+	})
+}
+
+// createTopic implements topicAdmin.
+func (a Ask) createTopic(ctx context.Context, name string, replicas []int) error {
+	topic := client.NewTopic{Name: name, Partitions: -1, Replication: -1, Assignment: [][]int32{nil}}
+	for _, id := range replicas {
+		topic.Assignment[0] = append(topic.Assignment[0], int32(id))
+	}
+	return a.do(ctx, func(ctx context.Context, c *client.Client) error {
+		created, err := c.CreateTopics(ctx, []client.NewTopic{topic}, client.ChangeOptions{})
+		for _, t := range created {
+			err = t.Err
+		}
+		if err != nil {
+			return fmt.Errorf("create topic %s: %w", name, err)
+		}
+		return nil
+	})
+}
+
+// deleteTopic implements topicAdmin. The topic need not exist.
+func (a Ask) deleteTopic(ctx context.Context, name string) error {
+	return a.do(ctx, func(ctx context.Context, c *client.Client) error {
+		deleted, err := c.DeleteTopics(ctx, []string{name})
+		for _, t := range deleted {
+			err = t.Err
+		}
+		if errors.Is(err, kerr.UnknownTopicOrPartition) {
+			return nil
+		}
+		return err
 	})
 }

@@ -19,10 +19,14 @@ func (f *full) Start(ctx context.Context, rng *rand.Rand) ([]int, string, error)
 	if len(ids) == 0 {
 		return nil, "", f.errNoFreeNodes()
 	}
-	err := f.rules(ctx, ids,
+	return ids, "filled the disks of " + formatNodes(ids), f.fill(ctx, ids, rng)
+}
+
+// fill makes the disks of nodes full until the fault is healed.
+func (b *base) fill(ctx context.Context, ids []int, rng *rand.Rand) error {
+	return b.rules(ctx, ids,
 		vfs.Rule{Op: vfs.OpWrite, Path: "*.log", Error: "ENOSPC", Short: rng.IntN(100)},
 		vfs.Rule{Op: vfs.OpWrite, Path: "cordwood-reserve", Error: "ENOSPC"})
-	return ids, "filled the disks of " + formatNodes(ids), err
 }
 
 // minority draws at least one node, and fewer than half of them.

@@ -130,6 +130,20 @@ func (f *fake) Stop(_ context.Context, id int) error {
 	return f.act("stop", func() error { f.running[id], f.paused[id] = false, false; return nil })
 }
 
+func (f *fake) reboot(ctx context.Context, id int) error { return f.Stop(ctx, id) }
+
+func (f *fake) failStart(context.Context, int) error {
+	return f.act("fail a start", func() error { return nil })
+}
+
+func (f *fake) createTopic(context.Context, string, []int) error {
+	return f.act("create", func() error { return nil })
+}
+
+func (f *fake) deleteTopic(context.Context, string) error {
+	return f.act("delete", func() error { return nil })
+}
+
 func (f *fake) Pause(_ context.Context, id int) error {
 	return f.act("pause", func() error {
 		if !f.running[id] {

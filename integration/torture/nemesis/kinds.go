@@ -41,6 +41,8 @@ var kinds = []Kind{
 		make: func(b base) Nemesis { return &pause{b} }},
 	{Name: "restart", Class: "process", About: "restart some nodes cleanly, one after another",
 		make: func(b base) Nemesis { return &restart{b} }},
+	{Name: "reboot", Class: "process", About: "stop all nodes cleanly, reboot them, and let their first starts fail (child processes)",
+		Alone: true, make: func(b base) Nemesis { return &reboot{b} }},
 
 	{Name: "isolate", Class: "network", About: "partition one node from all others",
 		make: networkFault(2, planIsolate)},
@@ -81,6 +83,8 @@ var kinds = []Kind{
 		make: func(b base) Nemesis { return &amnesia{b} }},
 	{Name: "full", Class: "disk", About: "fill the disks of a minority",
 		make: func(b base) Nemesis { return &full{b} }},
+	{Name: "fullrestart", Class: "disk", About: "fill the disks of a minority, create a topic there, and restart those nodes",
+		Alone: true, make: func(b base) Nemesis { return &fullRestart{b} }},
 	{Name: "eio", Class: "disk", About: "make fsyncs fail on one node, until its process is replaced", Destroys: true,
 		make: func(b base) Nemesis { return &eio{b} }},
 	{Name: "slowdisk", Class: "disk", About: "slow down writes and fsyncs on some nodes",
@@ -217,6 +221,12 @@ func ClassOf(name string) string {
 		return k.Class
 	}
 	return ""
+}
+
+// Destroys reports whether the fault with this name may destroy replicas.
+func Destroys(name string) bool {
+	k := kindOf(name)
+	return k != nil && k.Destroys
 }
 
 // HitsMedia reports whether the fault with this name may destroy fsynced data.

@@ -2,7 +2,9 @@ package nemesis
 
 import (
 	"context"
+	"errors"
 	"fmt"
+	"net"
 	"strings"
 	"time"
 
@@ -29,6 +31,7 @@ var (
 	_ clocked      = (*Processes)(nil)
 	_ firewalled   = (*Processes)(nil)
 	_ exitReporter = (*Processes)(nil)
+	_ rebooter     = (*Processes)(nil)
 )
 
 // NewProcesses returns the Cluster for nodes of the harness.
@@ -84,6 +87,41 @@ func (p *Processes) Stop(ctx context.Context, id int) error {
 		limit = min(limit, time.Until(d))
 	}
 	return n.Stop(limit)
+}
+
+// reboot implements rebooter.
+func (p *Processes) reboot(ctx context.Context, id int) error {
+	if err := p.Stop(ctx, id); err != nil {
+		return err
+	}
+	n := p.c.Node(id)
+	code, err := n.Wait(ctx)
+	if err != nil {
+		return err
+	}
+	if code != 0 {
+		return fmt.Errorf("node %d stopped with exit code %d", id, code)
+	}
+	return n.Reboot()
+}
+
+// failStart implements rebooter.
+func (p *Processes) failStart(ctx context.Context, id int) error {
+	n, err := p.node(id)
+	if err != nil {
+		return err
+	}
+	taken, err := net.Listen("tcp", n.HTTP)
+	if err != nil {
+		return err
+	}
+	if err = n.Start(); err == nil {
+		_, err = n.Wait(ctx)
+	}
+	if err != nil {
+		err = errors.Join(err, n.Kill()) // healing must not take this process for one that will serve
+	}
+	return errors.Join(err, taken.Close())
 }
 
 // Pause implements Cluster.
