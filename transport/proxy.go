@@ -42,9 +42,9 @@ func (a ProxiedClient) Introduce(conn net.Conn) error {
 	if _, err := conn.Write(b); err != nil {
 		return err
 	}
-	var resp [8]byte
+	_, err := readAuthResponse(conn, 0, 0)
 	var timeout net.Error
-	switch err := readAuthResponse(conn, 0, resp[:]); {
+	switch {
 	case errors.As(err, &timeout) && timeout.Timeout():
 		return fmt.Errorf("the node accepts connections but does not respond: %w", err)
 	case err != nil:

@@ -266,6 +266,7 @@ func (b *Broker) join(starting, running context.Context) error {
 	if err := b.checkCluster(image); err != nil {
 		return err
 	}
+	b.loops.Go(func() { b.requireDialerFirst(running) })
 	b.startClock(starting, running)
 	b.applyDynamicConfigs(image)
 	if err := b.openLogs(starting, image, epoch); err != nil {

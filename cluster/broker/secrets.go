@@ -91,8 +91,8 @@ func (b *Broker) gossipKeys() ([][]byte, error) {
 }
 
 func (b *Broker) clusterSecrets() ([][]byte, error) {
-	if jaas := b.opt.JAAS; jaas != nil && jaas.NodeSecret != "" {
-		return [][]byte{[]byte(jaas.NodeSecret)}, nil
+	if b.secretIsPassword() {
+		return [][]byte{[]byte(b.opt.JAAS.NodeSecret)}, nil
 	}
 	all, err := readSecrets(b.cfg.Cluster.SecretFile)
 	if err != nil {
@@ -124,7 +124,10 @@ func (b *Broker) openTrust() error {
 	if err != nil {
 		return err
 	}
-	b.secret = transport.NewSecret(secrets...)
+	b.secret = transport.NewSecretWith(transport.SecretOptions{Cluster: b.cfg.Cluster.Name, Password: b.secretIsPassword()}, secrets...)
+	if err := b.recallDialerFirst(); err != nil {
+		return err
+	}
 	t := b.cfg.Cluster.TLS
 	if !t.On() {
 		return nil

@@ -57,7 +57,8 @@ const RolesLevel int32 = 16
 const ForkLevel int32 = 17
 
 // AcksLevel makes acks=all wait for a numeric min.acks too, on topics that are created, or whose min.acks is set, from then on. It
-// also lets a leader cancel a leadership transfer under the quorum rule (ElectionStart.PartitionEpoch).
+// also lets a leader cancel a leadership transfer under the quorum rule (ElectionStart.PartitionEpoch), and ends the earlier
+// handshake between nodes whose secret is a password.
 const AcksLevel int32 = 18
 
 // NeedsLevel is the lowest finalised metadata level at which a command may be proposed: a node of a lower one could not apply it.

@@ -3,12 +3,16 @@
 package loops
 
 import (
+	"encoding/binary"
 	"fmt"
+	"net"
+	"os"
 	"os/exec"
 	"path/filepath"
 	"strings"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
@@ -48,9 +52,28 @@ func TestNodeTakesItsUsersFromAJAASFile(t *testing.T) {
 			return e2e.Check(strings.Contains(log, "ready: accepting clients") && strings.Contains(log, "stored a user"), log)
 		})
 		listAs(c.right).RequireExit(0)
+		e2e.Await(t, e2e.LongWait, "the level is remembered", func() error {
+			_, err := os.Stat(filepath.Join(dir, "cordwood-dialer-first"))
+			return err
+		})
+		require.Equal(t, 4+32, handshakeResponseSize(t, at(1)), "a correlation id and a nonce, but no MAC")
 		require.Contains(t, listAs(c.wrong).Stderr, "wrong user name or password")
 		require.Contains(t, node.CLIf("topic list").Stderr, "it wants a login")
 		require.NoError(t, process.Stop(syscall.SIGTERM, e2e.LongWait))
 		require.NotContains(t, process.Tail(1000), "admin-secret")
 	}
+}
+
+// handshakeResponseSize begins the inter-node handshake on a raft port as a node of 0.5.0 does, and returns the size of the response.
+func handshakeResponseSize(t *testing.T, address string) int {
+	conn, err := new(net.Dialer).DialContext(t.Context(), "tcp", address)
+	require.NoError(t, err)
+	defer func() { _ = conn.Close() }()
+	require.NoError(t, conn.SetDeadline(time.Now().Add(e2e.LongWait)))
+	first := []byte{'P', 0, 0, 0, 42, 0x79, 0x18, 0, 0, 0, 0, 0, 0, 0xff, 0xff} // key 31000, version 0, correlation id 0, no client id
+	_, err = conn.Write(append(first, make([]byte, 32)...))
+	require.NoError(t, err)
+	var size int32
+	require.NoError(t, binary.Read(conn, binary.BigEndian, &size))
+	return int(size)
 }
