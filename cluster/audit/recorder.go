@@ -33,7 +33,7 @@ type Options struct {
 	Logger     *slog.Logger
 }
 
-// Recorder writes a node's audit log. Note is safe for concurrent use; Run and Flush must not run concurrently.
+// Recorder writes a node's audit log. Note and WriteNow are safe for concurrent use; Run and Flush must not run concurrently.
 type Recorder struct {
 	opt     Options
 	woken   loop.Waker
@@ -84,6 +84,17 @@ func (r *Recorder) Note(e dialect.AuditRecord) {
 	}
 	r.push(&e)
 	r.woken.Wake()
+}
+
+// WriteNow writes an event that has its own time, past the queue. It retries until the record is committed or ctx ends.
+func (r *Recorder) WriteNow(ctx context.Context, e dialect.AuditRecord) error {
+	e.Node = r.opt.Node
+	w := writer{topic: r.opt.Topic, id: record.NoProducerID}
+	if err := w.write(ctx, []record.NewRecord{{Value: e.Encode(), Timestamp: r.opt.Wall().UnixMilli()}}); err != nil {
+		return err
+	}
+	r.records.WithLabelValues("written").Inc()
+	return nil
 }
 
 // push queues a record, or drops it if the queue is full. The caller holds mu.

@@ -293,6 +293,7 @@ func (b *Broker) join(starting, running context.Context) error {
 	b.session.ready.Store(true)
 	b.session.wake()
 	b.loops.Go(func() { b.declared.run(running) })
+	b.loops.Go(func() { b.auditOfflineCommands(running) })
 	b.loops.Go(func() { b.openWhenUnfenced(running) })
 	return nil
 }

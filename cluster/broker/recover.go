@@ -87,7 +87,7 @@ func (r *Recovery) Commit() error {
 			return err
 		}
 	}
-	return r.plan.Commit()
+	return withOfflineAudit(r.dataDir, "cluster recover", "recover from one surviving node", r.plan.Commit)
 }
 
 // Close discards the working copy and unlocks the data directory.

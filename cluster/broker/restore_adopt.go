@@ -7,4 +7,8 @@ import (
 
 // AskAdoption instructs a node to use its data directory even if it may be a stale copy. A node that is waiting in its restore check
 // continues within a second.
-func AskAdoption(dataDir string) error { return logstore.AskAdoption(vfs.OS{}, dataDir) }
+func AskAdoption(dataDir string) error {
+	return withOfflineAudit(dataDir, "node adopt", "adopt a restored data directory of", func() error {
+		return logstore.AskAdoption(vfs.OS{}, dataDir)
+	})
+}
