@@ -75,6 +75,13 @@ func (h *Handlers) authorizeNoAudit(r *transport.Request, op kmsg.ACLOperation, 
 	return h.checkACLs(r, op, kind, name, false)
 }
 
+// authorizeUnlessDenied is authorize for an operation that needs no ALLOW ACL on the resource, but that a DENY ACL forbids.
+func (h *Handlers) authorizeUnlessDenied(r *transport.Request, op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) bool {
+	q := access.Question{Principal: principalOf(r), Host: r.Conn.Host, Operation: op, Kind: kind, Name: name}
+	denied := h.Metadata.Image().AccessRules().Decide(&q).By.Permission == kmsg.ACLPermissionTypeDeny
+	return !denied || h.authorize(r, op, kind, name)
+}
+
 func (h *Handlers) authorizeCluster(r *transport.Request, op kmsg.ACLOperation) bool {
 	return h.authorize(r, op, onCluster, access.ClusterName)
 }

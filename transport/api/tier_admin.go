@@ -168,6 +168,9 @@ func (h *Handlers) tieredPartition(r *transport.Request, q dialect.TierRequest) 
 	if !h.authorize(r, toDescribe, onTopic, q.Topic) {
 		return record.PartitionID{}, kerr.TopicAuthorizationFailed
 	}
+	if q.Action == dialect.TierDeleteUnknown && !h.authorizeUnlessDenied(r, toDelete, onTopic, q.Topic) { // it may destroy the only copy
+		return record.PartitionID{}, kerr.TopicAuthorizationFailed
+	}
 	img := h.Metadata.Image()
 	id, known := partitionNamed(img, q.Topic, q.Partition)
 	switch {

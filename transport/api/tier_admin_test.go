@@ -67,6 +67,25 @@ func TestTierRequestsNeedACLs(t *testing.T) {
 	}
 }
 
+func TestDeletingUnknownObjectsObeysADenialOfDelete(t *testing.T) {
+	w := apitest.New(t, 1)
+	w.Handlers.TierAdmin = stubTierAdmin{}
+	w.Handlers.Node.Access.Mode = api.AccessEnforce
+	denial := aliceMay(kmsg.ACLOperationDelete, kmsg.ACLResourceTypeTopic, "orders")
+	denial.Permission = kmsg.ACLPermissionTypeDeny
+	_, err := w.Propose(t.Context(), &metadata.AlterAccessRules{Add: []access.Rule{
+		aliceMay(kmsg.ACLOperationAlter, kmsg.ACLResourceTypeCluster, access.ClusterName),
+		aliceMay(kmsg.ACLOperationDescribe, kmsg.ACLResourceTypeTopic, access.AnyName), denial,
+	}})
+	require.NoError(t, err)
+	const authorized = "the topics do not exist, which only an authorized user learns"
+	require.ErrorIs(t, changeTier(w, dialect.TierRequest{Action: dialect.TierDeleteUnknown, Topic: "orders"}), kerr.TopicAuthorizationFailed)
+	require.ErrorIs(t, changeTier(w, dialect.TierRequest{Action: dialect.TierDeleteUnknown, Topic: "other"}), kerr.UnknownTopicOrPartition,
+		authorized)
+	require.ErrorIs(t, changeTier(w, dialect.TierRequest{Action: dialect.TierDeleteOrphans, Topic: "orders"}), kerr.UnknownTopicOrPartition,
+		authorized)
+}
+
 func TestTierChangesAreAudited(t *testing.T) {
 	w := apitest.New(t, 1)
 	w.Handlers.TierAdmin = stubTierAdmin{}

@@ -24,7 +24,8 @@ func newTierCheck(a *cli.App) *cobra.Command {
 			"last object is unrecoverable, it lets replicas start without the producer state in it, so that a retried batch may be " +
 			"appended twice. It never drops a record. --delete-orphans deletes what failed uploads of earlier leaders have left, in " +
 			"partitions that pass the check. --delete-unknown deletes objects with records that the log lacks, as after a restore of " +
-			"old disks: they may be the only copy. All three need Alter on the cluster.\n\n" +
+			"old disks: they may be the only copy. All three need Alter on the cluster. --delete-unknown is refused if an ACL denies " +
+			"Delete on the topic.\n\n" +
 			"Exit codes: 0 everything is intact; 20 something is damaged; 8 some partition could not be checked or cleaned; " +
 			"6 some tiered topic is hidden from the user.",
 		Example: "  cordwood tier check\n  cordwood tier check orders --deep\n  cordwood tier check --repair --delete-orphans",
