@@ -43,6 +43,16 @@ func TestACLAndQuotaHostsAreAddresses(t *testing.T) {
 		require.Contains(t, do(t, add+"--user b --host localhost").err, "would never match")
 		do(t, "acl remove --user b --host localhost --yes")
 	})
+	t.Run("hidden characters", func(t *testing.T) {
+		added := n.as(t, "admin", "acl", "add", "--deny", "--operation", "read,write", "--user", "ana ", "--topic", "orders\u00a0")
+		require.Equal(t, cli.ExitDone, added.code, added.err)
+		require.Equal(t, 2, strings.Count(added.err, "applies only to exactly that name"), added.err)
+		listed := do(t, "acl list").out
+		require.Contains(t, listed, `"User:ana "`)
+		require.Contains(t, listed, `topic "orders\u00a0"`)
+		require.Contains(t, do(t, "acl list -o json").out, `"User:ana "`)
+		require.Equal(t, cli.ExitDone, n.as(t, "admin", "acl", "remove", "--user", "ana ", "--yes").code)
+	})
 	t.Run("other spelling", func(t *testing.T) {
 		do(t, add+"--user c --host 0:0:0:0:0:0:0:1")
 		require.Contains(t, do(t, "acl remove --user c --host ::1 --yes").out, "0:0:0:0:0:0:0:1")

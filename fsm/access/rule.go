@@ -127,7 +127,8 @@ func (r Rule) String() string {
 	if r.Host != AnyHost {
 		from = " from " + r.Host
 	}
-	return fmt.Sprintf("%s %s %s on %s%s", verb, r.Principal, OperationName(r.Operation), ResourceName(r.Kind, r.Name, r.Pattern), from)
+	return fmt.Sprintf("%s %s %s on %s%s", verb, DisplayName(r.Principal),
+		OperationName(r.Operation), ResourceName(r.Kind, r.Name, r.Pattern), from)
 }
 
 // ResourceName describes a resource pattern, such as "topic orders" or "topics that start with pay".
@@ -137,11 +138,11 @@ func ResourceName(kind kmsg.ACLResourceType, name string, pattern kmsg.ACLResour
 	case kind == kmsg.ACLResourceTypeCluster:
 		return "the cluster"
 	case pattern == kmsg.ACLResourcePatternTypePrefixed:
-		return what + "s that start with " + name
+		return what + "s that start with " + DisplayName(name)
 	case name == AnyName:
 		return "all " + what + "s"
 	}
-	return what + " " + name
+	return what + " " + DisplayName(name)
 }
 
 // KindName is the name of a resource type on the command line.

@@ -48,6 +48,8 @@ async function exported(page, text) {
 async function changeAccess(page, shell) {
 	const rows = (n) => page.waitForFunction((x) => document.querySelectorAll('#panel tbody tr').length === x, {}, n);
 	await press(page, 'New ACL');
+	await fill(page, { '#principal': 'ana ' });
+	assert.match(await page.$eval('dialog [role=status]', (x) => x.textContent), /^"ana " has a space/);
 	await fill(page, { '#principal': evil, '#resource': 'pay*' });
 	for (const operation of ['read', 'describe-configs']) await page.click(`dialog [value=${operation}]`);
 	await inspectAll(page, 'acl-new');

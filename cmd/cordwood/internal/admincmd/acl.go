@@ -49,6 +49,8 @@ func viewACLs(status string, rules []access.Rule) *aclsView {
 func (v *aclsView) Table(w io.Writer, _ bool) {
 	fmt.Fprintln(w, "PRINCIPAL\tPERMISSION\tOPERATIONS\tRESOURCE\tHOST")
 	for _, rules := range groupByResource(v.rules) {
+		rules = slices.Clone(rules)
+		rules[0].Principal, rules[0].Name = access.DisplayName(rules[0].Principal), access.DisplayName(rules[0].Name)
 		rules = cli.Sanitized(rules)
 		r := viewACL(rules[0])
 		from := "*"
@@ -132,11 +134,26 @@ func newACLAdd(a *cli.App) *cobra.Command {
 						a.Note("warning: an ACL was stored but would never match: %s", reason)
 					}
 				}
+				warnOfHiddenCharacters(a, rules)
 				return viewACLs("added", rules), nil
 			})
 		}}, &aclsView{})
 	flags.Register(a, cmd)
 	return cmd
+}
+
+// warnOfHiddenCharacters warns once for each name that resembles another one.
+func warnOfHiddenCharacters(a *cli.App, rules []access.Rule) {
+	var names []string
+	for _, r := range rules {
+		names = append(names, r.Principal, r.Name)
+	}
+	slices.Sort(names)
+	for _, name := range slices.Compact(names) {
+		if access.HasHiddenCharacters(name) {
+			a.Note("warning: %s has a space or an invisible character, and the ACL applies only to exactly that name", access.DisplayName(name))
+		}
+	}
 }
 
 func newACLRemove(a *cli.App) *cobra.Command {

@@ -47,7 +47,7 @@ func (v *quotasView) Table(w io.Writer, _ bool) {
 	}
 	fmt.Fprintln(w)
 	for _, x := range v.Quotas {
-		fmt.Fprintf(w, "%s\t%s\t%s", cli.Dash(x.User), cli.Dash(x.ClientID), cli.Dash(x.IP))
+		fmt.Fprintf(w, "%s\t%s\t%s", cli.Dash(access.DisplayName(x.User)), cli.Dash(access.DisplayName(x.ClientID)), cli.Dash(x.IP))
 		for _, q := range quotaNames {
 			text := "-"
 			if limit, ok := x.Limits[q.name]; ok {

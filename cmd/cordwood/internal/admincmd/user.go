@@ -11,6 +11,7 @@ import (
 	"github.com/spf13/cobra"
 
 	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/fsm/access"
 	"cordwood/cmd/cordwood/internal/copycmd"
 	"cordwood/transport/client"
 )
@@ -29,7 +30,7 @@ type accountsView struct {
 func (v *accountsView) Table(w io.Writer, _ bool) {
 	fmt.Fprintln(w, "USER\tSUPER\tMECHANISMS")
 	for _, u := range v.Users {
-		fmt.Fprintf(w, "%s\t%s\t%s\n", u.Name, cli.YesNo(u.Super), cli.Dash(strings.Join(u.Mechanisms, ",")))
+		fmt.Fprintf(w, "%s\t%s\t%s\n", access.DisplayName(u.Name), cli.YesNo(u.Super), cli.Dash(strings.Join(u.Mechanisms, ",")))
 	}
 }
 

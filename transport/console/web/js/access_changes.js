@@ -19,11 +19,19 @@ const operationsOf = {
 	cluster: ['create', 'alter', 'describe', 'describe-configs', 'alter-configs', 'cluster-action', 'idempotent-write', 'all'],
 };
 
+const hiddenCharacters = /(?! )[\p{Z}\p{Cf}]/gu;
+
+/** @type {(name: string) => string} The name, or quoted and escaped if it would look like a different one. See access.DisplayName. */
+export function displayName(name) {
+	const escaped = name.replace(hiddenCharacters, (c) => `\\u${c.codePointAt(0).toString(16).padStart(4, '0')}`);
+	return escaped !== name || /^(User:)? | $/.test(name) ? `"${escaped}"` : name;
+}
+
 /** @type {(acl: Acl) => string} */
 export function resourceOf({ resourceType, resourceName, prefixed }) {
 	if (resourceType === 'cluster') return 'the cluster';
-	if (prefixed) return `${resourceType}s that start with ${resourceName}`;
-	return resourceName === '*' ? `all ${resourceType}s` : `${resourceType} ${resourceName}`;
+	if (prefixed) return `${resourceType}s that start with ${displayName(resourceName)}`;
+	return resourceName === '*' ? `all ${resourceType}s` : `${resourceType} ${displayName(resourceName)}`;
 }
 
 /** @type {(verb: string, acl: Acl, operations: string[]) => string} */
@@ -35,12 +43,17 @@ function aclCommand(verb, a, operations) {
 
 /** @param {() => void} done */
 export function createAcls(done) {
-	const principal = input({ required: true, placeholder: 'alice, or * for everyone' }),
+	const principal = input({ required: true, placeholder: 'alice, or * for everyone', oninput: showWarning }),
 		permission = select([['allow', 'Allow'], ['deny', 'Deny']]),
 		type = select(Object.keys(operationsOf).map((x) => [x, x]), { oninput: showOperations }),
-		name = input({ required: true, placeholder: 'orders, a prefix such as pay*, or *' }),
+		name = input({ required: true, placeholder: 'orders, a prefix such as pay*, or *', oninput: showWarning }),
+		warning = h('p', { class: 'risk', role: 'status' }),
 		host = input({ required: true, value: '*' }),
 		operations = h('div', { class: 'choices', role: 'group', 'aria-label': 'Operations' });
+	function showWarning() {
+		const odd = [principal.value, name.value.replace(/\*$/, '')].find((x) => displayName(x) !== x);
+		warning.textContent = odd ? `${displayName(odd)} has a space or an invisible character, and the ACL applies only to exactly that name.` : '';
+	}
 	function showOperations() {
 		operations.replaceChildren(...operationsOf[type.value].map((x) => checkbox(x, x)));
 		name.disabled = type.value === 'cluster';
@@ -60,15 +73,16 @@ export function createAcls(done) {
 		return { acl, chosen };
 	}
 	showOperations();
+	const fields = form(
+		labelled('principal', 'Principal', principal),
+		labelled('permission', 'Permission', permission),
+		labelled('type', 'Resource type', type),
+		labelled('resource', 'Resource name', name),
+		[h('span', {}, 'Operations'), operations],
+		labelled('host', 'Host', host),
+	);
 	confirm('New ACL', {
-		content: form(
-			labelled('principal', 'Principal', principal),
-			labelled('permission', 'Permission', permission),
-			labelled('type', 'Resource type', type),
-			labelled('resource', 'Resource name', name),
-			[h('span', {}, 'Operations'), operations],
-			labelled('host', 'Host', host),
-		),
+		content: h('div', {}, fields, warning),
 		command: () => aclCommand('add', read().acl, read().chosen),
 		yes: 'Create',
 		async apply() {
@@ -164,7 +178,7 @@ const defaultEntity = '<default>';
 /** @type {(entity: Entity) => string} */
 export const entityOf = (entity) =>
 	Object.entries(entity)
-		.map(([part, name]) => `${entityParts[part].label} ${name === defaultEntity ? '* (default)' : name}`)
+		.map(([part, name]) => `${entityParts[part].label} ${name === defaultEntity ? '* (default)' : displayName(name)}`)
 		.join(', ');
 
 /** @type {(quota: {entity: Entity, limits: Object<string, number>} | null, done: () => void) => void} null creates one. */

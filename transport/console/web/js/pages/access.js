@@ -1,6 +1,6 @@
 import { $, h, list, setText, setQuery, errorHandler } from '../dom.js';
 import { int } from '../format.js';
-import { createAcls, deleteAcl, resourceOf, createUser, setPassword, setSuper, deleteUser, changeQuotas, quotaKinds, entityOf } from '../access_changes.js';
+import { createAcls, deleteAcl, displayName, resourceOf, createUser, setPassword, setSuper, deleteUser, changeQuotas, quotaKinds, entityOf } from '../access_changes.js';
 import { poll } from '../source.js';
 import { plainTable, row } from '../table.js';
 import { tabbed } from '../tabs.js';
@@ -28,7 +28,7 @@ const modes = {
 const acls = {
 	path: 'acls',
 	columns: ['Principal|break', 'Permission|wrap', 'Resource|break', 'Host|quiet'],
-	cells: (a) => [a.principal, `${a.deny ? 'DENY' : 'allow'} ${a.operation}`, resourceOf(a), a.host],
+	cells: (a) => [displayName(a.principal), `${a.deny ? 'DENY' : 'allow'} ${a.operation}`, resourceOf(a), a.host],
 	actions: () => [['Delete', deleteAcl]],
 	create: ['New ACL', createAcls],
 	note: (r) => `${modes[r.mode] || ''}${r.allowIfNoAcl ? ' Resources without an ACL are open to everyone.' : ''}`,
@@ -38,7 +38,7 @@ const acls = {
 const users = {
 	path: 'users',
 	columns: ['User|break', 'SASL mechanisms|quiet wrap opt', 'Super user'],
-	cells: (u) => [u.name, u.mechanisms?.join(', ') || 'none', u.super ? 'yes' : 'no'],
+	cells: (u) => [displayName(u.name), u.mechanisms?.join(', ') || 'none', u.super ? 'yes' : 'no'],
 	actions: (u) => [['Set password', setPassword], [u.super ? 'Revoke super' : 'Make super', setSuper], ['Delete', deleteUser]],
 	create: ['New user', createUser],
 	note: () => 'Users known only by certificate, token or access.super_users are not listed.',
