@@ -188,6 +188,7 @@ func TestDoctorNamesPlantedFaults(t *testing.T) {
 	for _, f := range []struct{ kind, args, text string }{
 		{"single-replica", "-r 1", "has one replica"},
 		{"min-isr-too-high", "-c min.insync.replicas=3", "3 replicas and min.insync.replicas=3"},
+		{"min-acks-too-high", "-c min.acks=3", "3 replicas and min.acks=3"},
 		{"unclean-election", "-c unclean.leader.election.enable=true", "allows unclean elections"},
 		{"message-size-conflict", "-c max.message.bytes=200000000", "max.message.bytes=200000000"},
 	} {

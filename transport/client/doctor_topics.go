@@ -15,6 +15,8 @@ var (
 	singleReplica = doctorRule{"single-replica", SeverityWarning, "add replicas with cordwood topic alter TOPIC -r 3"}
 	minISRTooHigh = doctorRule{"min-isr-too-high", SeverityWarning,
 		"add replicas, or lower it with cordwood topic alter TOPIC -c min.insync.replicas=N"}
+	minAcksTooHigh = doctorRule{"min-acks-too-high", SeverityWarning,
+		"add replicas, or lower it with cordwood topic alter TOPIC -c min.acks=all"}
 	minAcksPartial = doctorRule{"min-acks-partial", SeverityWarning,
 		"at metadata level 18 (cordwood cluster upgrade), set it again with cordwood topic alter TOPIC -c min.acks=N; or set min.acks=all"}
 	singleRack = doctorRule{"single-rack", SeverityWarning, "move a replica to another rack with cordwood partition move"}
@@ -104,6 +106,9 @@ func (d *doctor) checkTopic(t *Topic, configs map[string]string) {
 		d.found(singleReplica, "%s has one replica: it is offline whenever that node restarts, and lost with its disk", t.Name)
 	case replicas > 1 && minISR >= int64(replicas):
 		d.found(minISRTooHigh, "%s has %d replicas and min.insync.replicas=%d: acks=all fails whenever a node restarts", t.Name, replicas, minISR)
+	case replicas > 1 && configInt(configs, metadata.SettingMinAcks) >= int64(replicas):
+		d.found(minAcksTooHigh, "%s has %d replicas and min.acks=%s: writes fail whenever a node restarts", t.Name, replicas,
+			configs[metadata.SettingMinAcks])
 	}
 	d.checkMinAcks(t, configs)
 	if len(oneRack) > 0 {
