@@ -400,6 +400,7 @@ func (b *Broker) drain() {
 	}
 	if err != nil {
 		b.log.Warn("stopping although this node still leads partitions", "err", err)
+		b.replicas.Resign()
 		return
 	}
 	elected, cancel := context.WithTimeout(ctx, electionTimeout)

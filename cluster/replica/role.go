@@ -223,7 +223,7 @@ func (p *Partition) becomeLeader(rec *metadata.Partition, epochStart int64, now 
 	l, e := partition.NewLeader(p.me, p.be, rec, epochStart, p.node.brokers(), p.log, p.opt, now)
 	p.leader = l
 	if p.node.isStopping() {
-		l.BeginShutdown(time.Time{})
+		l.BeginShutdown(0, now)
 	}
 	p.log.SetHighWatermark(l.HighWatermark())
 	p.log.SetSafePoint(l.SafePoint(p.log))

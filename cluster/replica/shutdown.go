@@ -11,9 +11,9 @@ import (
 )
 
 const (
-	shutdownPause     = time.Second            // how long a leader that is ready keeps appends paused for the controller
-	shutdownStall     = 800 * time.Millisecond // how long a stopping node waits for followers that make no progress
-	shutdownCatchUp   = 5 * time.Second        // how long it waits for followers that do
+	shutdownPause     = time.Second     // how long a leader that is ready keeps appends paused for the controller
+	shutdownStall     = 2 * time.Second // how long a stopping node waits for followers that make no progress
+	shutdownCatchUp   = 5 * time.Second // how long it waits for followers that do
 	shutdownPollEvery = 2 * time.Millisecond
 )
 
@@ -54,7 +54,7 @@ func (p *Partition) prepareShutdown() (lag int64) {
 	if p.leader == nil {
 		return 0
 	}
-	p.leader.BeginShutdown(p.node.now().Add(shutdownPause))
+	p.leader.BeginShutdown(shutdownPause, p.node.now())
 	p.apply(partition.Effects{})
 	return p.leader.ShutdownLag(p.node.brokers(), p.log)
 }
@@ -75,6 +75,25 @@ func (m *Manager) Shutdown(ctx context.Context) error {
 			return fmt.Errorf("still leading %d partitions: %w", n, ctx.Err())
 		}
 	}
+}
+
+// Resign ends every leadership on this node alone, and fails the writes that wait for an acknowledgement. Call it if the controlled
+// shutdown has failed: otherwise their connections stay open for commits that may never come.
+func (m *Manager) Resign() {
+	for _, p := range m.all() {
+		p.mu.Lock()
+		if p.leader != nil {
+			p.closeRole()
+		}
+		p.mu.Unlock()
+	}
+}
+
+// closeRole ends the replica's role for the rest of this process. The caller holds mu.
+func (p *Partition) closeRole() {
+	p.failed = errClosed
+	p.stepDown(partition.RoleIdle)
+	p.leadershipLost()
 }
 
 // Leading returns the number of partitions that this node leads.
@@ -107,9 +126,7 @@ func (m *Manager) Close() error {
 	for _, p := range m.all() {
 		p.writeMu.Lock()
 		p.mu.Lock()
-		p.failed = errClosed
-		p.stepDown(partition.RoleIdle)
-		p.leadershipLost()
+		p.closeRole()
 		p.mu.Unlock()
 		p.writeMu.Unlock()
 	}

@@ -290,7 +290,7 @@ func TestIgnoresFetchOfEarlierMembership(t *testing.T) { // on its way while the
 }
 
 func TestTransferIsNotReadyWhileABatchIsBeingWritten(t *testing.T) {
-	o := lead(t, newMemLog(), record3(1, 2, 3))
+	o := lead(t, newMemLog(), record3(1, 2))
 	o.fetch(2, 12, 0)
 	o.OnAdmitted()
 	request := metadata.LeaderTransfer{LeaderEpoch: o.Epoch(), To: 2, PauseMS: 1000}

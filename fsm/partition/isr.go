@@ -97,6 +97,7 @@ func (l *Leader) desiredISR(brokers Brokers, f Facts, now time.Time) []int32 {
 		switch {
 		case m.id == l.me:
 			want = append(want, m.id)
+		case l.delaysTransfer(m.id, brokers, f, now):
 		case slices.Contains(l.rec.ISR, m.id):
 			if !m.silent && !l.lagging(m, f, now) {
 				want = append(want, m.id)

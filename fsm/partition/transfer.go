@@ -11,7 +11,9 @@ import (
 // leader therefore prepares for one in the same way, whoever has planned it:
 //
 //  1. It pauses appends, and from now on acknowledges only committed writes, which no clean election loses.
-//  2. It waits until no append is in flight and its successor has the whole log, and with it all that was acknowledged before.
+//  2. It waits until no append is in flight, and every replica that can be elected has the whole log: all ISR members, or a majority
+//     under the quorum rule. The successor alone would not do, because it may be stopping too. So that one slow ISR member does not
+//     hold up the change, the leader removes it from the ISR once a successor has the log (delaysTransfer).
 //  3. Only then it allows the change: it reports that it is ready (BeginTransfer), finishes the reassignment that removes it
 //     (mayLeaveReplicas), or lets its node request a controlled shutdown (BeginShutdown).
 //
@@ -29,6 +31,7 @@ const noPartitionEpoch int32 = -1
 // transfer is a leader's preparation for a planned change of leader.
 type transfer struct {
 	pausedUntil time.Time                // zero unless appends are paused
+	dropLagAt   time.Time                // during a pause: from then on, lagging followers leave the ISR
 	request     *metadata.LeaderTransfer // the controller's, until the pause ends
 	reported    bool                     // request was reported as ready
 	readyPE     int32                    // partition epoch that the last ready report named
@@ -43,15 +46,17 @@ type transfer struct {
 func (l *Leader) BeginTransfer(request metadata.LeaderTransfer, brokers Brokers, f Facts, now time.Time) Effects {
 	l.transfer.request = &request
 	l.transfer.reported = false
-	l.pause(now.Add(time.Duration(request.PauseMS) * time.Millisecond))
+	l.pause(time.Duration(request.PauseMS)*time.Millisecond, now)
 	return l.reportReady(brokers, f)
 }
 
-// BeginShutdown makes the leader acknowledge only committed writes from now on, and pauses appends until the given time, if it is not
-// zero. The node may resign without loss once ShutdownLag is 0.
-func (l *Leader) BeginShutdown(pausedUntil time.Time) {
+// BeginShutdown makes the leader acknowledge only committed writes from now on, and begins or extends a pause unless that is 0. The
+// node may resign without loss once ShutdownLag is 0.
+func (l *Leader) BeginShutdown(pause time.Duration, now time.Time) {
 	l.transfer.stopping = true
-	l.pause(pausedUntil)
+	if pause > 0 {
+		l.pause(pause, now)
+	}
 }
 
 // ShutdownLag returns how many records the possible successors have yet to replicate. A batch that is being written counts as one.
@@ -68,9 +73,13 @@ func (l *Leader) OnAdmitted() { l.transfer.appending = true }
 // OnAppendFailed must be called if an admitted batch was not written.
 func (l *Leader) OnAppendFailed() { l.transfer.appending = false }
 
-func (l *Leader) pause(until time.Time) {
-	if until.After(l.transfer.pausedUntil) {
-		l.transfer.pausedUntil = until
+func (l *Leader) pause(d time.Duration, now time.Time) {
+	t := &l.transfer
+	if !l.Paused() {
+		t.dropLagAt = now.Add(d * 2 / 5) // the rest leaves time for a Tick, the new ISR and the election
+	}
+	if until := now.Add(d); until.After(t.pausedUntil) {
+		t.pausedUntil = until
 	}
 }
 
@@ -108,15 +117,15 @@ func (l *Leader) reportReady(brokers Brokers, f Facts) Effects {
 
 // transferLag returns how many records are missing for a change to transferee, or to any replica if that is metadata.NoNode.
 //
-// Under the ISR rule the transferee is elected or nobody; without one, any live ISR member may be. Under the quorum rule the election
-// only prefers the transferee, so a majority must have the log too, unless all live replicas together are none.
+// Besides the transferee, every live ISR member must have the log under the ISR rule. Under the quorum rule a majority must, unless all
+// live replicas together are none.
 func (l *Leader) transferLag(transferee int32, brokers Brokers, f Facts) (lag int64) {
 	var successors []int32
 	hasLog := func(id int32) bool { return l.lagOf(id, f) == 0 }
 	switch byQuorum := l.rec.Rule.ElectBy() == metadata.RuleQuorum; {
 	case byQuorum && !l.rec.Majorities(hasLog) && l.hw < f.EndOffset():
 		successors = l.rec.Voters()
-	case !byQuorum && transferee == metadata.NoNode:
+	case !byQuorum:
 		successors = l.MaximalISR()
 	}
 	for _, id := range successors {
@@ -131,6 +140,18 @@ func (l *Leader) transferLag(transferee int32, brokers Brokers, f Facts) (lag in
 		lag++
 	}
 	return lag
+}
+
+// delaysTransfer reports whether a follower must not be in the ISR, because it still lacks records although a successor has them all.
+func (l *Leader) delaysTransfer(id int32, brokers Brokers, f Facts, now time.Time) bool {
+	t := &l.transfer
+	if !l.Paused() || now.Before(t.dropLagAt) || l.rec.Rule.ElectBy() != metadata.RuleISR || l.lagOf(id, f) == 0 {
+		return false
+	}
+	return slices.ContainsFunc(l.rec.ISR, func(successor int32) bool {
+		wanted := t.stopping || t.request != nil && t.request.To == successor
+		return wanted && successor != l.me && brokers.Broker(successor).MayLead() && l.lagOf(successor, f) == 0
+	})
 }
 
 // lagOf returns how many records a replica may lack. It counts unsynced records too, since a planned change involves no power loss.
@@ -160,7 +181,7 @@ func (l *Leader) mayLeaveReplicas(f Facts, now time.Time) bool {
 	t := &l.transfer
 	if t.leavingPE != l.rec.PartitionEpoch {
 		t.leavingPE, t.leavingEnd = l.rec.PartitionEpoch, f.EndOffset()
-		l.pause(now.Add(leavePause))
+		l.pause(leavePause, now)
 	}
 	if l.Paused() {
 		return !t.appending && l.hw == f.EndOffset()

@@ -61,6 +61,9 @@ var Checks = []Mutant{
 	{"weakWhileStopping", "a stopping leader acknowledges uncommitted writes again when its pause ends", []Edit{
 		{partition, `t.leavingPE == epoch || t.stopping`, `t.leavingPE == epoch`},
 	}},
+	{"transfereeAlone", "a transfer waits for the transferee alone, although that may stop at once", []Edit{
+		{partition, `case !byQuorum:`, `case !byQuorum && transferee == metadata.NoNode:`},
+	}},
 	{"stopBeforeISR", "a node stops before every ISR member that may succeed it has caught up", []Edit{
 		{partition, `successors = l.MaximalISR()`, `successors = nil`},
 	}},
