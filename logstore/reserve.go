@@ -2,10 +2,11 @@ package logstore
 
 import (
 	"bytes"
-	cryptorand "crypto/rand"
+	"crypto/aes"
+	"crypto/cipher"
+	"crypto/rand"
 	"errors"
 	"io/fs"
-	"math/rand/v2"
 
 	"cordwood/logstore/vfs"
 )
@@ -124,18 +125,23 @@ func (d *Dir) reserveIsComplete() (complete bool) {
 
 // writeReserve writes random bytes, which a file system can neither compress nor deduplicate.
 func (d *Dir) writeReserve(size int64) error {
+	var key [aes.BlockSize]byte
+	_, _ = rand.Read(key[:]) // it never fails
+	block, err := aes.NewCipher(key[:])
+	if err != nil {
+		return err
+	}
+	random := cipher.NewCTR(block, make([]byte, aes.BlockSize)) // much faster than the random generators, and a start waits for it
 	f, err := d.fs.Create(d.file(reserveFile))
 	if err != nil {
 		return err
 	}
-	var seed [32]byte
-	_, _ = cryptorand.Read(seed[:]) // it never fails
-	random := rand.NewChaCha8(seed)
 	buf := getBuf(chunkSize)
 	defer putBuf(buf)
 	for at := int64(0); at < size && err == nil; at += chunkSize {
 		chunk := (*buf)[:min(chunkSize, size-at)]
-		_, _ = random.Read(chunk) // nor does this
+		clear(chunk)
+		random.XORKeyStream(chunk, chunk)
 		_, err = f.WriteAt(chunk, at)
 	}
 	return errors.Join(err, f.Close()) // a network file system may report a full disk only now
