@@ -33,6 +33,7 @@ func (l *Log) clampCompactionState(end int64) error {
 	if end <= s.start {
 		s.cleaned, s.completeAt, s.tombstonesRemovedBelow = 0, 0, 0
 		s.firstWithoutHorizon, s.firstWithHorizon, s.horizon = 0, 0, 0
+		s.keptAsLast = 0
 		s.emptying = 0
 	}
 	if s == old {
@@ -126,7 +127,8 @@ func (l *Log) dirtyRatio(wall time.Time) (ratio float64, due bool) {
 	tombstonePassAllowed := dirty == 0 || now-l.lastCleanAt.Load() >= cfg.DeleteRetentionMS
 	horizonToSet := tombstonePassAllowed && s.firstWithoutHorizon > 0 && s.firstWithoutHorizon <= safe
 	horizonPassed := s.firstWithHorizon > 0 && s.firstWithHorizon <= safe && now >= s.horizon
-	return ratio, ratio > cfg.MinDirtyRatio || old || horizonToSet || horizonPassed
+	lastMayGo := cfg.limitsCompactionLag() && s.keptAsLast > 0 && s.keptAsLast <= end // the config was set after the last pass
+	return ratio, ratio > cfg.MinDirtyRatio || old || horizonToSet || horizonPassed || lastMayGo
 }
 
 // cleanAndDirty returns the bytes of the sealed segments up to the offset cleaned, and of the others up to end.

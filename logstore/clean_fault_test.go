@@ -651,6 +651,8 @@ func TestTombstonesBehindThePassAreNotForgotten(t *testing.T) {
 	}
 	w.mem = w.mem.Crash(vfs.CrashKeep, 1)
 	w.log = w.reopenLog()
+	w.cfg.MaxCompactionLagMS = (24 * time.Hour).Milliseconds() // or the first tombstone would stay as the last committed record
+	w.log.SetConfig(w.cfg)
 	w.log.SetSafePoint(w.log.Compacted().Cleaned)
 	w.log.SetHighWatermark(w.log.view.Load().segs[0].end)
 	w.now = w.now.Add(time.Hour)

@@ -27,6 +27,7 @@ type pass struct {
 	newest    *offsetMap
 	aborted   map[int64][]AbortedTxn // by producer
 	retryFrom map[int64]int64        // by producer: last offset of the oldest batch that it may retry; -1 retains all its batches
+	last      lastRecord
 
 	reader                 record.RecordReader
 	keys                   []recordKey // see hashKeys
@@ -65,6 +66,9 @@ func (p *pass) run() error {
 	if err := p.readKeys(v, cmp.Or(l.dir.opt.KeyMapBytes, defaultKeyMapBytes)); err != nil {
 		return err
 	}
+	if err := p.findLastRecord(v); err != nil {
+		return err
+	}
 	// A newer value must be durable before the value that it supersedes is removed.
 	if _, err := l.flushTo(p.hw); err != nil {
 		return err
@@ -87,6 +91,7 @@ func (p *pass) run() error {
 		s.firstWithoutHorizon = p.retained.firstWithoutHorizon
 		s.firstWithHorizon = p.retained.firstWithHorizon
 		s.horizon = p.retained.horizon
+		s.keptAsLast = p.retained.keptAsLast
 		if p.upto < s.cleaned && s.firstWithoutHorizon == 0 {
 			s.firstWithoutHorizon = s.cleaned // an earlier pass went further and may have left tombstones there
 		}
@@ -308,6 +313,13 @@ func (p *pass) cleanBatch(h *record.Header, b []byte) error {
 
 // cleanTxnMarker sets a transaction marker's delete horizon, or removes the marker after it.
 func (p *pass) cleanTxnMarker(h *record.Header, b []byte) error {
+	if p.last.endedBy(h) {
+		p.last.awaitsMarker = false
+		if h.Count > 0 {
+			p.retained.keptAsLast = h.EndOffset()
+			return p.out.put(h, b)
+		}
+	}
 	stamp, drop := p.checkDeleteHorizon(h)
 	if drop || h.Count == 0 {
 		p.tombstonesRemovedBelow = max(p.tombstonesRemovedBelow, h.EndOffset())
@@ -337,6 +349,9 @@ func (p *pass) cleanData(h *record.Header, b []byte) error {
 			}
 		}
 		p.keeps = append(p.keeps, keep)
+	}
+	if h.EndOffset() == p.last.end && p.reader.Err() == nil {
+		kept += p.retainLastRecord(h)
 	}
 	w := record.Rewriting{Plain: h.IsTransactional()}
 	if err := p.reader.Err(); err != nil {

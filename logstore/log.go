@@ -21,7 +21,7 @@ type LogConfig struct {
 	Compact            bool  // only the newest record of each key is kept; the settings below say when
 	MinDirtyRatio      float64
 	MinCompactionLagMS int64 // records younger than this stay; 0: none
-	MaxCompactionLagMS int64 // a pass is due when a record is older than this; 0: never by age
+	MaxCompactionLagMS int64 // a pass is due when a record is older than this, and may remove the last one; 0: never by age
 	DeleteRetentionMS  int64 // how long a tombstone stays readable after its key is deleted
 	FlushMessages      int64 // offsets between forced fsyncs; 0: never
 	FlushMS            int64 // milliseconds between forced fsyncs; 0: never

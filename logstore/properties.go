@@ -106,6 +106,7 @@ type logState struct {
 	firstWithoutHorizon    int64 // end of the first batch with tombstones or a marker but no delete horizon; 0 if none
 	firstWithHorizon       int64 // end of the first batch with a delete horizon; 0 if none
 	horizon                int64 // when the latest delete horizon passes, Unix milliseconds
+	keptAsLast             int64 // end of the last batch that was retained only for the log's last record (clean_last.go); 0 if none
 
 	emptying int64 // 1 during a full truncation: recovery must delete any remaining segments
 }
@@ -116,7 +117,7 @@ func decodeState(b []byte) (logState, error) {
 	if err != nil {
 		return s, err
 	}
-	for _, name := range []string{"cleaned", "whole", "gone", "undated", "dated", "horizon", "emptying"} {
+	for _, name := range []string{"cleaned", "whole", "gone", "undated", "dated", "horizon", "kept", "emptying"} {
 		if _, ok := kv[name]; !ok {
 			kv[name] = "0"
 		}
@@ -140,6 +141,7 @@ func decodeState(b []byte) (logState, error) {
 		{"undated", 64, func(v int64) { s.firstWithoutHorizon = v }, 0},
 		{"dated", 64, func(v int64) { s.firstWithHorizon = v }, 0},
 		{"horizon", 64, func(v int64) { s.horizon = v }, 0},
+		{"kept", 64, func(v int64) { s.keptAsLast = v }, 0},
 		{"emptying", 64, func(v int64) { s.emptying = v }, 0},
 	} {
 		v, err := strconv.ParseInt(kv[f.name], 10, f.bits)
@@ -158,6 +160,9 @@ func encodeState(s logState) []byte {
 	if s.cleaned+s.completeAt+s.tombstonesRemovedBelow+s.emptying > 0 {
 		b = fmt.Appendf(b, "cleaned: %d\nwhole: %d\ngone: %d\nundated: %d\ndated: %d\nhorizon: %d\nemptying: %d\n",
 			s.cleaned, s.completeAt, s.tombstonesRemovedBelow, s.firstWithoutHorizon, s.firstWithHorizon, s.horizon, s.emptying)
+	}
+	if s.keptAsLast > 0 {
+		b = fmt.Appendf(b, "kept: %d\n", s.keptAsLast)
 	}
 	return addChecksum(b)
 }

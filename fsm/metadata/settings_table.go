@@ -114,7 +114,7 @@ var settingTable = []Setting{
 			"-2 follows retention.ms."},
 	{Name: SettingMaxCompactionLagMS, Type: TypeLong, Default: never, Broker: "log.cleaner.max.compaction.lag.ms",
 		Honoured: true, min: 1, max: unbounded,
-		Doc: "Maximum time in milliseconds that a record stays uncompacted."},
+		Doc: "Maximum time in milliseconds that a record stays uncompacted. If set, a tombstone expires even if it is the last record."},
 	{Name: SettingMaxDecompressedBytes, Type: TypeInt, Default: "2147483639", Broker: "max.decompressed.message.bytes",
 		Honoured: true, min: 1, max: 2147483639,
 		Doc: "Maximum decompressed size in bytes of one record of a compressed batch. Uncompressed records are limited only by " +

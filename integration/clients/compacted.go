@@ -22,10 +22,10 @@ const (
 )
 
 // compactedSettings let a topic be compacted within seconds. With a higher ratio the deletions could stay: the marker at the end (see
-// newCompacted) alone is not worth another pass.
+// newCompacted) alone is not worth another pass. Without a maximum lag the last of them would stay.
 var compactedSettings = map[string]string{
 	"cleanup.policy": "compact", "internal.segment.bytes": "65536", "segment.ms": "1", "min.cleanable.dirty.ratio": "0",
-	"delete.retention.ms": "1000",
+	"delete.retention.ms": "1000", "max.compaction.lag.ms": "3600000", "commit.rule": "isr",
 }
 
 // newCompacted writes a compacted topic. The nodes need some seconds to compact it: see waitCompacted.

@@ -17,6 +17,12 @@ var Compaction = []Mutant{
 	{"lastOfPid", "compaction forgets the last sequence of a producer", []Edit{
 		{logstore, `return h.HasProducer() && known &&`, `return false && h.HasProducer() && known &&`},
 	}},
+	{"lastRecord", "compaction removes the last record", []Edit{
+		{logstore, `if later.found { return nil }`, `if later.found || p.upto > 0 { return nil }`},
+	}},
+	{"lastAborted", "an aborted record counts as the last one", []Edit{
+		{logstore, `!h.IsControl() && !p.isAborted(h) {`, `!h.IsControl() {`},
+	}},
 
 	// No holes.
 	{"fill", "compaction leaves a hole in the log", []Edit{

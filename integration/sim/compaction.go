@@ -22,6 +22,8 @@ const (
 	keyCount        = 4
 	deleteRetention = 20 * time.Second
 	segmentAge      = time.Hour
+
+	maxCompactionLag = 365 * 24 * time.Hour // no schedule lasts so long
 )
 
 func keyOf(name int) int        { return name % keyCount }
@@ -99,6 +101,27 @@ func (w *World) committedView(start, end int64) (v view, stable int64) {
 		stable = min(stable, open[0].offset)
 	}
 	return v, stable
+}
+
+// lastCommitted returns the offsets of the last committed record from start to end that is not aborted, and of the marker of its
+// transaction. Each is -1 if there is none. All transactions with a record below end must be decided.
+func (w *World) lastCommitted(start, end int64) (last, marker int64) {
+	committed := w.shadow.committed
+	for last = end - 1; last >= start; last-- {
+		name := committed[last].name
+		t := w.txns.of(name)
+		switch {
+		case name < 0:
+		case t == nil:
+			return last, -1
+		case t.commit:
+			if i := slices.IndexFunc(committed[last:], func(e entry) bool { return e.name == t.marker() }); i >= 0 {
+				return last, last + int64(i)
+			}
+			return last, -1
+		}
+	}
+	return -1, -1
 }
 
 // eachBatch calls f with every batch in spans and what it holds from an offset on, and returns where the last whole batch ends.
@@ -206,7 +229,12 @@ func (w *World) checkValues(n *node) {
 		return
 	}
 	var have view
-	if err := w.scan(l, hw, have.take); err != nil {
+	present := map[int64]bool{}
+	err := w.scan(l, hw, func(x stored) {
+		have.take(x)
+		present[x.offset] = true
+	})
+	if err != nil {
 		w.fail("node %d cannot read its log: %v", n.id, err)
 	}
 	want, stable := w.committedView(start, hw)
@@ -217,6 +245,13 @@ func (w *World) checkValues(n *node) {
 	exact := l.AppliedLoss() <= 0 || w.healing && hw == l.EndOffset()
 	if got := l.LastStableOffset(); got < stable || got > stable && exact {
 		w.fail("node %d has the last stable offset %d below %d, it should be %d", n.id, got, hw, stable)
+	}
+	if w.Profile.maxLag || !exact {
+		return
+	}
+	last, marker := w.lastCommitted(start, stable)
+	if last >= 0 && !present[last] || marker >= 0 && marker < hw && !present[marker] {
+		w.fail("node %d lacks the last record below %d, at offset %d, or its transaction marker at %d", n.id, stable, last, marker)
 	}
 }
 
@@ -262,13 +297,14 @@ func (w *World) clean(n *node) {
 	w.checkValues(n)
 }
 
-// left counts the tombstones and the markers of transactions in a node's log below end.
-func (n *node) left(end int64) (tombstones, markers int) {
+// left counts the tombstones and the markers of transactions in a node's log below end, except those at the given offsets.
+func (n *node) left(end int64, except ...int64) (tombstones, markers int) {
 	if n.w.Profile.Groups {
 		return 0, 0
 	}
 	err := n.w.scan(n.replica().Log(), end, func(x stored) {
 		switch {
+		case slices.Contains(except, x.offset):
 		case x.ends:
 			markers++
 		case isTombstone(x.name):
@@ -391,7 +427,8 @@ func (w *World) compareValues() {
 	}
 }
 
-// cleanAll compacts a healed cluster until nothing is left to remove: then no tombstone stands where every replica has cleaned.
+// cleanAll compacts a healed cluster until nothing is left to remove: then no tombstone stands where every replica has cleaned, unless it
+// was the last record during the replica's last pass.
 func (w *World) cleanAll(dead []int32) {
 	w.decideAll(dead)
 	for range 8 {
@@ -420,7 +457,11 @@ func (w *World) cleanAll(dead []int32) {
 		safe = min(safe, w.log(id).Compacted().Cleaned)
 	}
 	for _, id := range w.head().Replicas {
-		if tombstones, markers := w.node(id).left(safe); tombstones+markers > 0 {
+		last, marker := int64(-1), int64(-1)
+		if l := w.log(id); !w.Profile.maxLag {
+			last, marker = w.lastCommitted(l.StartOffset(), min(l.Compacted().Cleaned, int64(len(w.shadow.committed))))
+		}
+		if tombstones, markers := w.node(id).left(safe, last, marker); tombstones+markers > 0 {
 			w.fail("node %d keeps %d tombstones and %d markers below %d forever", id, tombstones, markers, safe)
 		}
 	}

@@ -111,6 +111,9 @@ func (w *World) logConfig(*metadata.Topic) logstore.LogConfig {
 		c.Compact, c.CleanupDelete, c.MinDirtyRatio, c.DeleteRetentionMS = true, false, 0, deleteRetention.Milliseconds()
 		c.SegmentMS = segmentAge.Milliseconds()
 	}
+	if w.Profile.maxLag {
+		c.MaxCompactionLagMS = maxCompactionLag.Milliseconds()
+	}
 	if w.Profile.tiered {
 		c.SegmentBytes, c.LocalRetentionMS, c.LocalRetentionBytes = 300, -1, w.tier.localBytes
 	}

@@ -32,6 +32,7 @@ type Profile struct {
 	Expect []string
 
 	transactions  bool // Run simulates a txnCluster
+	maxLag        bool // max.compaction.lag.ms is set, so compaction may remove the last record
 	followerReads bool // consumers may fetch from followers (follower_reads.go)
 	imports       bool // the topic is imported (import.go)
 	weakAcks      bool // most plain producers use acks=1 (planned.go)

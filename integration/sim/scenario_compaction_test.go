@@ -13,9 +13,9 @@ import (
 // The scenarios of compaction, S56 to S63. After every step each replica is compared with what was committed, and at the end all have
 // the newest value of each key.
 
-// compacted runs a scenario under both rules with three replicas of a compacted topic, led by A.
+// compacted runs a scenario under both rules with three replicas of a compacted topic, led by A. Its last record may be removed too.
 func compacted(t *testing.T, scenario func(t *testing.T, w *World)) {
-	byRule(t, Setup{Compact: true, KeepLeaders: true}, scenario)
+	byRule(t, Setup{Compact: true, KeepLeaders: true, maxLag: true}, scenario)
 }
 
 const keyA, keyB = 0, 1
@@ -520,6 +520,40 @@ func TestS63_ConsumerReachesTheEndBehindRemovedRecords(t *testing.T) {
 		require.Zero(t, tombstones)
 		w.readSome(w.node(A), 1<<20)
 		require.Positive(t, w.Counts["read to the end"])
+	})
+}
+
+// TestS63_LastRecordStaysOnEveryReplica: also on one that copies the compacted log, and although aborted records follow it.
+func TestS63_LastRecordStaysOnEveryReplica(t *testing.T) {
+	byRule(t, Setup{Compact: true, KeepLeaders: true}, func(t *testing.T, w *World) {
+		requireLeft := func(want [2]int) {
+			t.Helper()
+			w.sync(B, C)
+			w.roll()
+			w.forgets()
+			for _, id := range []int32{A, B, C} {
+				tombstones, markers := w.node(id).left(w.end(id))
+				require.Equal(t, want, [2]int{tombstones, markers}, "tombstones and markers of node %d", id)
+			}
+		}
+		w.set(A, keyA)
+		deletion := w.txns.begin(firstPID, true)
+		w.extend(w.node(A), deletion, w.nameFor(keyA, true))
+		w.finish(w.node(A), deletion)
+		requireLeft([2]int{1, 1})
+		require.Zero(t, w.log(A).Compacted().Gone)
+
+		aborted := w.txns.begin(firstPID+1, false)
+		w.extend(w.node(A), aborted, w.nameFor(keyB, false))
+		w.finish(w.node(A), aborted)
+		requireLeft([2]int{1, 1})
+
+		w.wipe(B)
+		w.runQuietly()
+		requireLeft([2]int{1, 1})
+
+		w.set(A, keyB)
+		requireLeft([2]int{0, 0})
 	})
 }
 

@@ -173,13 +173,11 @@ func alterTopic(ctx context.Context, cluster *kadm.Client, topic string, setting
 	return err
 }
 
-// compactNow lets the nodes compact all of a topic soon.
+// compactNow lets the nodes compact all of a topic soon, even a tombstone at its end.
 func (s *stage) compactNow(ctx context.Context, topic string) error {
-	settings := map[string]string{"segment.ms": "1", "min.cleanable.dirty.ratio": "0", "delete.retention.ms": "1000"}
-	if err := s.alter(ctx, topic, settings); err != nil {
-		return err
-	}
-	return s.alter(ctx, topic, map[string]string{"commit.rule": "quorum"}) // its marker closes the last segments
+	return s.alter(ctx, topic, map[string]string{
+		"segment.ms": "1", "min.cleanable.dirty.ratio": "0", "delete.retention.ms": "1000", "max.compaction.lag.ms": "60000",
+	})
 }
 
 // write writes records and waits until all are acknowledged.
