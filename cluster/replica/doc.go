@@ -34,8 +34,8 @@
 // requests (Partition.Next) and passes responses to Partition.Answer (follow.go). A distant follower keeps several requests in flight
 // (round_trip.go), and the leader streams to it without waiting for its positions (stream.go).
 //
-// With Options.FollowerReads a leader redirects a consumer to a follower in its rack, which serves it through the same read, or redirects
-// it back (follower_reads.go).
+// With Options.FollowerReads a leader redirects a consumer to a follower in its rack. A follower that keeps up serves any consumer through
+// the same read, and otherwise sends it back (follower_reads.go).
 //
 // # The path of a change of metadata
 //

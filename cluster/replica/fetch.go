@@ -46,7 +46,7 @@ func (c *consumerFetch) Wait(ctx context.Context) partition.FetchResult {
 	}
 	c.m.counts.read.Add(c.bytes)
 	c.countByTopic()
-	if c.req.Rack != "" {
+	if acceptsFollower(c.req) {
 		c.m.countFollowerReads(c.results)
 	}
 	return partition.FetchResult{Answers: c.results}
@@ -79,7 +79,7 @@ func (c *consumerFetch) await(ctx context.Context) {
 	timer := time.NewTimer(wait)
 	defer timer.Stop()
 	var recheck <-chan time.Time
-	if c.req.Rack != "" && c.m.followerReads() {
+	if c.needsRecheck() {
 		ticker := time.NewTicker(followerRecheck)
 		defer ticker.Stop()
 		recheck = ticker.C
@@ -150,10 +150,14 @@ func (p *Partition) read(
 ) (n int64, now bool) {
 	leader := p.validateFetch(q, req.Committed, a)
 	var follower *partition.Follower
-	if req.Rack != "" && errors.Is(a.Err, partition.ErrNotLeader) {
+	if acceptsFollower(req) && errors.Is(a.Err, partition.ErrNotLeader) {
 		follower = p.validateFollowerRead(req, q, a)
 	}
-	if leader == nil && follower == nil || leader != nil && req.Rack != "" && p.redirectToFollower(leader, req, q, a) {
+	if leader == nil && follower == nil {
+		p.reportEpochMismatch(q, a)
+		return 0, true
+	}
+	if leader != nil && req.Rack != "" && p.redirectToFollower(leader, req, q, a) {
 		return 0, true
 	}
 	bound := a.HighWatermark

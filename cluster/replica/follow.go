@@ -92,9 +92,7 @@ func (p *Partition) Answer(seq int64, a partition.FollowerResponse, batches []by
 	if j.Action != partition.ActAppend || len(batches) > 0 && p.fetch.stream == 0 {
 		p.fetch.valid = false
 	}
-	if p.node.followerReads() {
-		p.setFollower(partition.NextFollower(p.fetch.follower, j.Action, a, len(batches) > 0, p.log, p.node.now()))
-	}
+	p.setFollower(partition.NextFollower(p.fetch.follower, j.Action, a, len(batches) > 0, p.log, p.node.now()))
 	p.mu.Unlock()
 	defer func() {
 		if err != nil {

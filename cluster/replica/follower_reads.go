@@ -1,7 +1,9 @@
 package replica
 
 import (
+	"cmp"
 	"errors"
+	"slices"
 	"time"
 
 	"cordwood/fsm/partition"
@@ -12,6 +14,15 @@ import (
 const followerRecheck = 500 * time.Millisecond
 
 func (m *Manager) followerReads() bool { return m.opt.FollowerReads }
+
+// acceptsFollower reports whether a follower may serve a consumer's request. The node's own readers need the leader.
+func acceptsFollower(req *partition.FetchRequest) bool { return req.AnyReplica || req.Rack != "" }
+
+// needsRecheck reports whether a waiting fetch involves a follower: one serves it, or the leader may redirect it to one.
+func (c *consumerFetch) needsRecheck() bool {
+	mayRedirect := c.req.Rack != "" && c.m.followerReads()
+	return mayRedirect || slices.ContainsFunc(c.results, func(a partition.FetchPartitionResult) bool { return a.FromFollower })
+}
 
 // lastResponse returns when a leader last responded to this node's fetcher; the zero time if there is no fetcher.
 func (m *Manager) lastResponse(leader int32) time.Time {
@@ -79,6 +90,18 @@ func (p *Partition) validateFollowerRead(
 	*a = partition.FetchPartitionResult{HighWatermark: hw, LastStableOffset: min(p.log.LastStableOffset(), hw), LogStartOffset: p.logStart(),
 		LeaderEpoch: p.rec.LeaderEpoch, Leader: -1, FromFollower: true}
 	return follower
+}
+
+// reportEpochMismatch replaces a follower's ErrNotLeader if the consumer is in another leader epoch, which Kafka checks first.
+func (p *Partition) reportEpochMismatch(q *partition.FetchPartition, a *partition.FetchPartitionResult) {
+	if q.CurrentLeaderEpoch < 0 || !errors.Is(a.Err, partition.ErrNotLeader) {
+		return
+	}
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.may(toFetch) {
+		a.Err = cmp.Or(partition.CheckEpoch(p.rec.LeaderEpoch, q.CurrentLeaderEpoch), a.Err)
+	}
 }
 
 // followerReadValid reports whether a read that ended with err may be returned. The log may have been truncated or emptied meanwhile,

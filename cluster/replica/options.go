@@ -58,7 +58,7 @@ type Options struct {
 	CleanWorkers  int           // 1: logs compacted at the same time
 	CleanInterval time.Duration // 15 s: between scans for a log to compact
 	CleanRate     int64         // bytes per second that compaction may read and write; 0: no limit
-	// FollowerReads lets consumers fetch from a follower in their rack (KIP-392). The leader and the follower must both enable it.
+	// FollowerReads redirects consumers to a follower in their rack (KIP-392). The leader and the follower must both enable it.
 	FollowerReads bool
 	// IsolatedWrites lets an isolated leader that needs no follower to commit accept acks=0 and acks=1 after partition.RedirectPeriod.
 	IsolatedWrites bool

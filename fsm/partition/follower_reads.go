@@ -10,6 +10,9 @@ import (
 // Consumers may fetch from a follower in their rack (KIP-392). The leader redirects them (Leader.ReadReplica), and the follower serves
 // them up to its own high watermark (Follower.MayServe) or redirects them back (RedirectsToLeader). The leader's conditions imply the
 // follower's, which tolerates twice the lag, so a consumer does not bounce between the two.
+//
+// As in Kafka, a follower does not ask why a consumer has come. Some clients repeat a Fetch at the former leader instead of moving to the
+// new one, and give up if it is rejected again.
 
 // ReadReplica returns the follower that should serve a consumer's fetch, which the leader has validated. ok is false if the leader
 // serves it. maxLag bounds both the follower's silence and its lag.
@@ -33,14 +36,21 @@ func (l *Leader) ReadReplica(req *FetchRequest, q *FetchPartition, brokers Broke
 	return metadata.NoNode, false
 }
 
-// eligibleReadReplica reports whether the metadata allows a replica to serve this consumer.
+// eligibleReadReplica reports whether the metadata allows the leader to redirect this consumer to a replica.
 func eligibleReadReplica(rec *metadata.Partition, id int32, brokerEpoch int64, req *FetchRequest, brokers Brokers) bool {
 	b := brokers.Broker(id)
-	if !b.MayLead() || b.Epoch != brokerEpoch || req.Rack == "" || b.Rack != req.Rack {
+	if !mayServeConsumers(rec, id, brokerEpoch, brokers) || req.Rack == "" || b.Rack != req.Rack {
 		return false
 	}
 	_, reachable := b.Listeners[req.Listener]
-	return reachable && slices.Contains(rec.ISR, id) && metadata.Trusted(rec, id, brokers.Broker)
+	return reachable
+}
+
+// mayServeConsumers reports whether the metadata allows a follower to serve consumers.
+func mayServeConsumers(rec *metadata.Partition, id int32, brokerEpoch int64, brokers Brokers) bool {
+	b := brokers.Broker(id)
+	running := b.MayLead() && b.Epoch == brokerEpoch
+	return running && slices.Contains(rec.ISR, id) && metadata.Trusted(rec, id, brokers.Broker)
 }
 
 // continuesLog reports whether a consumer's position lies in this log. Only the leader may say that it is out of range or diverges: a
@@ -104,7 +114,7 @@ func (s *Follower) MayServe(r FollowerRead, rec *metadata.Partition, brokers Bro
 	case f.EndOffset() < s.target && now.Sub(s.since) > tolerance:
 		return false
 	}
-	return eligibleReadReplica(rec, r.Replica, r.BrokerEpoch, r.Request, brokers) && continuesLog(r.Partition, f)
+	return mayServeConsumers(rec, r.Replica, r.BrokerEpoch, brokers) && continuesLog(r.Partition, f)
 }
 
 // RedirectsToLeader reports whether a node that cannot serve a consumer names the leader as preferred read replica instead of returning

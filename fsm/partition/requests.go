@@ -86,6 +86,9 @@ type FetchRequest struct {
 	// Legacy marks a consumer's Fetch v10 or below, whose client may not know control batches.
 	Legacy bool
 
+	// AnyReplica marks a consumer's Fetch v11 or later, which a follower may serve, as in Kafka. A Rack implies it.
+	AnyReplica bool
+
 	// Rack is a consumer's client.rack, and Listener the listener that it is connected to. Together they select a read replica (KIP-392).
 	Rack, Listener string
 

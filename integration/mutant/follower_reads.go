@@ -1,6 +1,6 @@
 package mutant
 
-// FollowerReads is Cordwood with one check of follower reads (KIP-392) dropped. Scenarios S40c to S40n find each.
+// FollowerReads is Cordwood with one check of follower reads (KIP-392) dropped. Scenarios S40c to S40o find each.
 var FollowerReads = []Mutant{
 	{"readToLogEnd", "a follower serves records above its high watermark", []Edit{
 		{replica, `hw := p.log.HighWatermark() *a = partition.FetchPartitionResult{`,
@@ -10,7 +10,7 @@ var FollowerReads = []Mutant{
 		{replica, `min(p.log.LastStableOffset(), hw), LogStartOffset: p.logStart()`, `hw, LogStartOffset: p.logStart()`},
 	}},
 	{"readOutOfSync", "a follower outside the ISR serves consumers", []Edit{
-		{partition, `reachable && slices.Contains(rec.ISR, id) &&`, `reachable && (slices.Contains(rec.ISR, id) || rec != nil) &&`},
+		{partition, `running && slices.Contains(rec.ISR, id) &&`, `running && (slices.Contains(rec.ISR, id) || rec != nil) &&`},
 	}},
 	{"readUncertified", "a follower that may have lost records serves consumers", []Edit{
 		{partition, `&& metadata.Trusted(rec, id, brokers.Broker)`, ``},

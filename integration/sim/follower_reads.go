@@ -20,9 +20,9 @@ import (
 // listener is the name of every node's listener.
 const listener = "l"
 
-// rackOf returns a node's rack; none without follower reads.
+// rackOf returns a node's rack; none without follower reads, or for id 0.
 func (w *World) rackOf(id int32) string {
-	if !w.Profile.followerReads {
+	if !w.Profile.followerReads || id == 0 {
 		return ""
 	}
 	return fmt.Sprint("rack", id)
@@ -45,7 +45,7 @@ func followerReadProfiles() []Profile {
 
 // rackFetch is a fetch of a consumer with a rack.
 type rackFetch struct {
-	near      int32 // the node in the consumer's rack
+	near      int32 // the node in the consumer's rack; 0: it has no rack
 	offset    int64
 	epoch     int32 // the leader epoch that the consumer knows, or -1
 	committed bool
@@ -71,6 +71,8 @@ func (w *World) rackRead(n *node) {
 		oneBatch: w.rng.IntN(4) == 0, epoch: pick(w.rng, record.NoEpoch, p.Record().LeaderEpoch, w.head().LeaderEpoch)}
 	if p.Leader() != nil {
 		q.near = w.any().id
+	} else if q.offset%3 == 0 {
+		q.near = 0 // it has old metadata
 	}
 	w.fetchFromRack(n, q)
 }
@@ -83,6 +85,7 @@ func (w *World) fetchFromRack(n *node, q rackFetch) rackResult {
 	}
 	res := n.m.Fetch(context.Background(), &partition.FetchRequest{
 		ReplicaID: -1, BrokerEpoch: -1, Sequence: -1, Committed: q.committed, MaxBytes: 1 << 20, Rack: w.rackOf(q.near), Listener: listener,
+		AnyReplica: true,
 		Partitions: []partition.FetchPartition{{
 			ID: w.id, FetchOffset: q.offset, LastFetchedEpoch: -1, CurrentLeaderEpoch: q.epoch, LogStartOffset: -1, AckOffset: -1,
 			MaxBytes: maxBytes,
@@ -97,6 +100,9 @@ func (w *World) fetchFromRack(n *node, q rackFetch) rackResult {
 	case a.Err != nil:
 	case a.Redirect && led:
 		w.count("redirected to a follower")
+		if a.ReadReplica != q.near {
+			w.fail("R3: node %d redirects a consumer near node %d to node %d", n.id, q.near, a.ReadReplica)
+		}
 		w.checkReadReplica(n, a.ReadReplica, q)
 		r.redirectTo = a.ReadReplica
 	case a.Redirect:
@@ -116,7 +122,7 @@ func (w *World) fetchFromRack(n *node, q rackFetch) rackResult {
 // checkReadReplica checks R3 for a replica against the metadata of node n.
 func (w *World) checkReadReplica(n *node, id int32, q rackFetch) {
 	rec := n.replica().Record()
-	if id != q.near || !slices.Contains(rec.ISR, id) || !metadata.Trusted(rec, id, w.images[n.applied].Broker) {
+	if !slices.Contains(rec.ISR, id) || !metadata.Trusted(rec, id, w.images[n.applied].Broker) {
 		w.fail("R3: node %d lets node %d serve a consumer near node %d, with the record %+v", n.id, id, q.near, *rec)
 	}
 	if q.epoch >= 0 && q.epoch != rec.LeaderEpoch {

@@ -44,9 +44,9 @@ func TestS40c_FollowerServesUpToItsHighWatermark(t *testing.T) {
 		require.Equal(t, rackResult{follower: true}, w.nearC(C, 3), "above the high watermark the consumer waits")
 		require.Equal(t, rackResult{names: names}, w.fetchFromRack(w.node(A), rackFetch{near: A}), "the leader is in the rack")
 		require.Equal(t, rackResult{names: names}, w.fetchFromRack(w.node(A), rackFetch{near: E}), "no replica is in the rack")
-		require.Equal(t, rackResult{redirectTo: A}, w.fetchFromRack(w.node(B), rackFetch{near: C}), "B is in another rack")
+		require.Equal(t, rackResult{names: names, follower: true}, w.fetchFromRack(w.node(B), rackFetch{near: C}), "B is in another rack")
 		_, err := w.consume(C)
-		require.ErrorIs(t, err, partition.ErrNotLeader, "a consumer without a rack")
+		require.ErrorIs(t, err, partition.ErrNotLeader, "a request that only the leader may serve")
 	})
 }
 
@@ -172,8 +172,8 @@ func TestS40i_FollowerServesOnlyOnceTheLeaderHasConfirmedItsLog(t *testing.T) {
 		require.Equal(t, rackResult{redirectTo: B}, w.nearC(C, 0), "it has only truncated")
 		w.round(C)
 		require.Equal(t, rackResult{names: names, follower: true}, w.nearC(C, 0))
-		require.ErrorIs(t, w.fetchFromRack(w.node(C), rackFetch{near: C, epoch: old}).err, partition.ErrNotLeader)
-		require.ErrorIs(t, w.fetchFromRack(w.node(C), rackFetch{near: C, epoch: old + 9}).err, partition.ErrNotLeader)
+		require.ErrorIs(t, w.fetchFromRack(w.node(C), rackFetch{near: C, epoch: old}).err, partition.ErrFencedLeaderEpoch)
+		require.ErrorIs(t, w.fetchFromRack(w.node(C), rackFetch{near: C, epoch: old + 9}).err, partition.ErrUnknownLeaderEpoch)
 	})
 }
 
@@ -231,7 +231,7 @@ func TestS40m_FollowerWithoutFollowerReadsGetsNoConsumer(t *testing.T) {
 		w.runQuietly()
 		w.sync(B, C)
 		require.Contains(t, w.head().ISR, C)
-		servedByA(t, w, 0, names)
+		require.Equal(t, rackResult{names: names}, w.nearC(A, 0))
 	})
 }
 
@@ -247,5 +247,20 @@ func TestS40n_NoFollowerReadsWithoutABrokerSession(t *testing.T) {
 		servedByA(t, w, 0, names)
 		expire(false)
 		servedByC(t, w, 0, names)
+	})
+}
+
+// TestS40o_FormerLeaderServesAConsumerWithOldMetadata, which has neither a rack nor a leader epoch, while it keeps up with the new leader.
+func TestS40o_FormerLeaderServesAConsumerWithOldMetadata(t *testing.T) {
+	byBoth(t, Setup{KeepLeaders: true}, func(t *testing.T, w *World) {
+		names := namesOf(committed(t, w, 2)...)
+		moveTo(t, w, B, A, B)
+		w.runQuietly()
+		require.Contains(t, w.head().ISR, A)
+		fetch := func(offset int64) rackResult { return w.fetchFromRack(w.node(A), rackFetch{offset: offset, epoch: -1}) }
+		require.Equal(t, rackResult{names: names, follower: true}, fetch(0))
+		require.ErrorIs(t, fetch(w.end(A)+1).err, partition.ErrNotLeader, "A is behind the consumer")
+		w.pass(3 * time.Second)
+		require.ErrorIs(t, fetch(0).err, partition.ErrNotLeader, "A does not hear from B")
 	})
 }

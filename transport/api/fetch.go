@@ -27,6 +27,9 @@ const readCommitted = 1
 // lastLegacyFetch is the highest version that kafka-go's Reader and Conn send. They deliver control records as messages.
 const lastLegacyFetch = 10
 
+// firstFetchAtFollower is the lowest version that a follower serves to a consumer (KIP-392).
+const firstFetchAtFollower = 11
+
 // fetchOp is the state of one Fetch request.
 type fetchOp struct {
 	h           *Handlers
@@ -140,6 +143,7 @@ func (f *fetchOp) limit() {
 func (f *fetchOp) build() {
 	f.replicaReq = dialect.ReadFetchHead(f.req)
 	f.replicaReq.Legacy = f.req.Version <= lastLegacyFetch
+	f.replicaReq.AnyReplica = f.req.Version >= firstFetchAtFollower
 	f.replicaReq.Rack, f.replicaReq.Listener = f.req.Rack, f.listener
 	f.limit()
 	a := &f.replicaReq
