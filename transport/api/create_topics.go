@@ -382,8 +382,9 @@ func (h *Handlers) topicCreated(r *transport.Request, n *metadata.NewTopic) kmsg
 	t.NumPartitions, t.ReplicationFactor = int32(len(n.Assignment)), int16(len(n.Assignment[0]))
 	dynamic := h.Metadata.Image().DynamicConfigs(metadata.NoNode)
 	minISR := h.minISRFor(dynamic, len(n.Assignment[0]))
+	initial := h.initialConfigs(dynamic, len(n.Assignment[0]))
 	for _, s := range metadata.Settings() {
-		d := h.describeSetting(&s, n.Configs, dynamic, minISR)
+		d := h.describeSetting(&s, n.Configs, dynamic, minISR).withInitialConfig(&s, initial, dynamic)
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
 		c.Name, c.Source, c.Value = s.Name, int8(d.source), &d.value
 		if raw, own := n.Configs[s.Name]; own {

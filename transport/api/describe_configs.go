@@ -77,6 +77,9 @@ func (e *configEntry) encode(req *kmsg.DescribeConfigsRequest) kmsg.DescribeConf
 	if e.noEffect != "" {
 		c.UnknownTags.Set(dialect.TagNoEffect, []byte(e.noEffect))
 	}
+	if e.stored && e.source != kmsg.ConfigSourceDynamicTopicConfig {
+		c.UnknownTags.Set(dialect.TagStored, []byte{1})
+	}
 	if req.IncludeSynonyms {
 		for _, s := range e.synonyms {
 			y := kmsg.NewDescribeConfigsResponseResourceConfigConfigSynonym()
@@ -148,12 +151,12 @@ func (h *Handlers) topicConfigs(img *metadata.Image, name string) ([]configEntry
 	return h.topicEntries(img, t), nil
 }
 
-// TopicConfigValues returns what DescribeConfigs says of a topic: the effective values, and the names of those that are set on it.
+// TopicConfigValues returns what DescribeConfigs says of a topic: the effective values, and the names of those stored with it.
 func (h *Handlers) TopicConfigValues(img *metadata.Image, t *metadata.Topic) (values map[string]string, overrides []string) {
 	values = map[string]string{}
 	for _, e := range h.topicEntries(img, t) {
 		values[e.name] = e.value
-		if e.source == kmsg.ConfigSourceDynamicTopicConfig {
+		if e.stored {
 			overrides = append(overrides, e.name)
 		}
 	}
@@ -163,9 +166,10 @@ func (h *Handlers) TopicConfigValues(img *metadata.Image, t *metadata.Topic) (va
 func (h *Handlers) topicEntries(img *metadata.Image, t *metadata.Topic) []configEntry {
 	dynamic := img.DynamicConfigs(h.Node.ID).ForTopic(t.Name)
 	minISR, own := h.defaultMinISR(dynamic, t), recordSettings(t)
+	restored := h.restoredConfigs(dynamic, t)
 	var l []configEntry
 	for _, s := range metadata.Settings() {
-		d := h.describeSetting(&s, own, dynamic, minISR)
+		d := h.describeSetting(&s, own, dynamic, minISR).withInitialConfig(&s, restored, dynamic)
 		e := configEntry{name: s.Name, doc: s.Documentation(), kind: kmsg.ConfigType(s.Type), describedSetting: d}
 		if d.source == kmsg.ConfigSourceDynamicTopicConfig && d.value != s.Default {
 			e.noEffect = s.NoEffect

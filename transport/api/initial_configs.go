@@ -5,6 +5,8 @@ import (
 	"slices"
 	"strconv"
 
+	"github.com/twmb/franz-go/pkg/kmsg"
+
 	"cordwood/fsm/metadata"
 )
 
@@ -48,13 +50,18 @@ func (h *Handlers) addInitialConfigs(dynamic metadata.DynamicConfigs, n *metadat
 	}
 }
 
+// restoredConfigs returns the values that a topic's configs get when they are deleted, for those that stay stored with it.
+func (h *Handlers) restoredConfigs(dynamic metadata.DynamicConfigs, t *metadata.Topic) map[string]string {
+	if metadata.InternalTopic(t.Name) || len(t.Partitions) == 0 {
+		return nil
+	}
+	return h.initialConfigs(dynamic, fewestReplicas(t))
+}
+
 // restoreInitialConfigs makes a deleted config revert to the configured default instead of the built-in one. AlterConfigs
 // deletes every config that it does not list, and would otherwise weaken the topic.
 func (h *Handlers) restoreInitialConfigs(dynamic metadata.DynamicConfigs, t *metadata.Topic, change *metadata.TopicConfigChange) {
-	if metadata.InternalTopic(t.Name) {
-		return
-	}
-	initial := h.initialConfigs(dynamic, fewestReplicas(t))
+	initial := h.restoredConfigs(dynamic, t)
 	change.Remove = slices.DeleteFunc(change.Remove, func(name string) bool {
 		value, ok := initial[name]
 		if ok && value != t.Configs[name] {
@@ -62,4 +69,28 @@ func (h *Handlers) restoreInitialConfigs(dynamic metadata.DynamicConfigs, t *met
 		}
 		return ok
 	})
+}
+
+// withInitialConfig adds what deleting a topic's config would restore to its description. If that is the present value, it is described
+// as inherited: a declarative tool deletes every config of the topic's own that it has not set, until none is left.
+func (d describedSetting) withInitialConfig(
+	s *metadata.Setting, initial map[string]string, dynamic metadata.DynamicConfigs,
+) describedSetting {
+	raw, restores := initial[s.Name]
+	if !d.stored || !restores {
+		return d
+	}
+	restored := synonym{s.BrokerName(), canonicalValue(s, raw), kmsg.ConfigSourceStaticBrokerConfig}
+	if _, set := dynamic.Get(restored.name); set {
+		restored.source = kmsg.ConfigSourceDynamicDefaultBrokerConfig
+	}
+	own := d.synonyms[0]
+	builtIn := slices.DeleteFunc(slices.Clone(d.synonyms), func(y synonym) bool { return y.source != kmsg.ConfigSourceDefaultConfig })
+	if own.value == restored.value {
+		d.source = restored.source
+		d.synonyms = append([]synonym{restored}, builtIn...)
+	} else {
+		d.synonyms = append([]synonym{own, restored}, builtIn...)
+	}
+	return d
 }

@@ -14,6 +14,7 @@ type describedSetting struct {
 	value    string
 	source   kmsg.ConfigSource
 	synonyms []synonym // the effective one first
+	stored   bool      // the topic has the value, whatever its source: see withInitialConfig
 }
 
 type synonym struct {
@@ -27,19 +28,25 @@ func (h *Handlers) describeSetting(
 	s *metadata.Setting, own map[string]string, dynamic metadata.DynamicConfigs, minISR int32,
 ) describedSetting {
 	var l []synonym
-	if raw, ok := own[s.Name]; ok {
-		value, err := s.Parse(raw)
-		if err != nil {
-			value = raw
-		}
-		l = append(l, synonym{s.Name, value, kmsg.ConfigSourceDynamicTopicConfig})
+	raw, stored := own[s.Name]
+	if stored {
+		l = append(l, synonym{s.Name, canonicalValue(s, raw), kmsg.ConfigSourceDynamicTopicConfig})
 	}
 	l = append(l, h.clusterSetting(s, dynamic, minISR)...)
-	d := describedSetting{value: s.Default, source: kmsg.ConfigSourceDefaultConfig, synonyms: l}
+	d := describedSetting{value: s.Default, source: kmsg.ConfigSourceDefaultConfig, synonyms: l, stored: stored}
 	if len(l) > 0 {
 		d.value, d.source = l[0].value, l[0].source
 	}
 	return d
+}
+
+// canonicalValue returns a stored value in its canonical form, or as it is if it does not parse.
+func canonicalValue(s *metadata.Setting, raw string) string {
+	value, err := s.Parse(raw)
+	if err != nil {
+		return raw
+	}
+	return value
 }
 
 // clusterSetting returns a topic config's fallbacks: the dynamic defaults that existing topics inherit, the static one, the built-in one.

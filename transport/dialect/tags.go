@@ -41,6 +41,7 @@ const (
 	TagCopyThrottle uint32 = 10036
 
 	TagNoEffect uint32 = 10040
+	TagStored   uint32 = 10041
 
 	TagUsers  uint32 = 10050
 	TagListed uint32 = 10051
@@ -176,6 +177,8 @@ var fields = []privateField{
 
 	{TagNoEffect, "DescribeConfigs", "response", "setting of a topic",
 		"why the value that the topic sets has no effect, text; absent: it applies"},
+	{TagStored, "DescribeConfigs", "response", "setting of a topic",
+		"a flag: the value is described as inherited, but is stored with the topic, so that a copy of the topic needs it"},
 
 	{TagUsers, "DescribeQuorum", "both", "topic of the response",
 		"request: a flag; response, JSON: the topic's producers and consumers on this node, and how long tracking has been complete"},

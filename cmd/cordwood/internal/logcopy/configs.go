@@ -13,12 +13,13 @@ import (
 
 	"cordwood/fsm/metadata"
 	"cordwood/transport/client"
+	"cordwood/transport/dialect"
 )
 
 // Configs are the configs of a topic.
 type Configs struct {
 	Values    map[string]string // effective; sensitive ones are left out
-	Overrides []string          // names of those that are set on the topic, sorted
+	Overrides []string          // names of those that are set on the topic or stored with it, sorted
 }
 
 // Compacted reports whether the cleanup policy includes compaction.
@@ -82,7 +83,9 @@ func configsOf(r *kmsg.DescribeConfigsResponseResource) Configs {
 		if x.Value == nil || x.IsSensitive {
 			continue
 		}
-		if configs.Values[x.Name] = *x.Value; x.Source == kmsg.ConfigSourceDynamicTopicConfig {
+		configs.Values[x.Name] = *x.Value
+		_, stored := dialect.Field(&x.UnknownTags, dialect.TagStored)
+		if stored || x.Source == kmsg.ConfigSourceDynamicTopicConfig {
 			configs.Overrides = append(configs.Overrides, x.Name)
 		}
 	}
