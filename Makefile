@@ -43,6 +43,7 @@ SEQUENTIAL = configs|fsm/.*|integration|integration/sim|integration/mutant|logst
 export COMPOSE ?= $(if $(shell command -v docker-compose),docker-compose,docker compose)
 OVERRIDES = $(if $(filter 1,$(DEV)),:configs/docker/compose.dev.yml)$(if $(filter 1,$(MONITORING)),:configs/docker/compose.monitoring.yml)
 OVERRIDES := $(OVERRIDES)$(if $(filter 1,$(TIER)),:configs/docker/compose.tier.yml)
+TOPIC_FLAGS = $(if $(filter 1,$(TIER)),-tier) $(if $(filter 1,$(QUORUM)),-quorum)
 PROMETHEUS ?= prometheus
 KAFKA    = integration/kafka/kafka.sh
 BROWSER ?= $(shell command -v chromium chromium-browser google-chrome chrome 2>/dev/null | head -1)
@@ -149,18 +150,22 @@ install-test: dist ## install from the tarball and from a clone of HEAD, check t
 oracle: build ## compare our responses with the recorded responses of a real Kafka
 	integration/oracle/run.sh
 
+.PHONY: oracle-kafka
+oracle-kafka: ## check the recorded responses of a former leader against three nodes of a real Kafka (needs Java and Maven)
+	$(LOOP) -run TestFormerLeaderOfKafka -kafka "$(CURDIR)/$(KAFKA)"
+
 .PHONY: kafka-scripts
 kafka-scripts: build ## run the same command lines through Kafka's scripts and ours, and compare the results (needs Java and Maven)
 	$(KAFKA) install
 	$(LOOP) -run TestScriptsMatchKafkasTools -kafka "$(CURDIR)/$(KAFKA)"
 
 .PHONY: clients
-clients: build ## run every Kafka client on this machine against three nodes (ARGS="-only sarama -tables groups"; TIER=1 tiers their topics)
-	integration/clients/run.sh $(if $(filter 1,$(TIER)),-tier) $(ARGS)
+clients: build ## run every Kafka client on this machine against three nodes (ARGS="-only sarama -tables groups"; TIER=1 tiers their topics, QUORUM=1 gives them the quorum rule)
+	integration/clients/run.sh $(TOPIC_FLAGS) $(ARGS)
 
 .PHONY: tools
-tools: build ## run Kafka Connect, Streams, Flink and others against three nodes, killing some of them (ARGS="-only streams"; TIER=1 tiers their topics)
-	go run ./integration/tools $(if $(filter 1,$(TIER)),-tier) $(ARGS)
+tools: build ## run Kafka Connect, Streams, Flink and others against three nodes, killing some of them (ARGS="-only streams"; TIER=1 and QUORUM=1 as for clients)
+	go run ./integration/tools $(TOPIC_FLAGS) $(ARGS)
 
 .PHONY: franz-tests
 franz-tests: build ## run franz-go's tests of groups, share groups and transactions against three nodes (FAULTS=1 kills one every 20 s)

@@ -21,6 +21,7 @@ has() { # need
     root) [ "$(id -u)" = 0 ] ;;
     venv) python3 -c 'import ensurepip, venv' ;;
     docker) docker_engine ;;
+    node24) command -v npm && node -e 'process.exit(parseInt(process.versions.node) >= 24 ? 0 : 1)' ;;
     *) command -v "$1" ;;
   esac
 }
@@ -43,6 +44,7 @@ install() { # need
     mvn) debian maven ;;
     docker) debian docker.io ;;
     etcd | prometheus) conda "$1" "$1" ;;
+    node24) PATH=$programs/nodejs/bin:$PATH && { has node24 || micromamba create -q -y -p "$programs/nodejs" -c conda-forge 'nodejs>=24'; } ;;
     minio) conda minio-server "$1" ;;
     weed) conda seaweedfs "$1" ;;
     helm) conda kubernetes-helm "$1" ;;

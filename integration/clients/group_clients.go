@@ -13,6 +13,9 @@ const (
 	byRange     = "range"
 	cooperative = "cooperative-sticky"
 	roundRobin  = "RoundRobinAssigner" // only kafkajs has it
+
+	platformaticRoundRobin = "roundrobin"
+
 	// uniform belongs to the consumer protocol (group.protocol=consumer, KIP-848): the cluster assigns the partitions.
 	uniform = "uniform"
 )
@@ -36,6 +39,7 @@ func (opt options) groupClients() []GroupClient {
 		goClient.member(byRange), goClient.member(cooperative), static(goClient.member(byRange)), goClient.member(uniform),
 		python.member(byRange), python.member(cooperative), static(python.member(byRange)), python.member(uniform),
 		kafkajs.member(roundRobin),
+		opt.platformaticClient().member(platformaticRoundRobin),
 		java.member(byRange), java.member(uniform),
 		java.verifiable(cooperative), static(java.verifiable(byRange)), java.verifiable(uniform),
 	}

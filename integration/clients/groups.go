@@ -227,11 +227,11 @@ func (opt options) group(ctx context.Context, row GroupRow, clients []GroupClien
 // topicName replaces what a name of a topic cannot have.
 func topicName(name string) string {
 	return strings.Map(func(r rune) rune {
-		if strings.ContainsRune("():,+→ ", r) {
+		if strings.ContainsRune("():,+→ /", r) {
 			return '-'
 		}
 		return r
-	}, name)
+	}, strings.ReplaceAll(name, "@", ""))
 }
 
 // start starts member i of the account. A static member that takes the place of another one has its instance id.

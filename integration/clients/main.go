@@ -29,15 +29,16 @@ import (
 	"github.com/IBM/sarama"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/quorumall"
 	"cordwood/integration/internal/tierall"
 )
 
 type options struct {
-	binary, kafka, python, kafkajs, confluent string
-	bootstrap, only, tables                   string
-	count                                     int
-	skipAbsent, tier                          bool
-	limit, within                             time.Duration
+	binary, kafka, python, kafkajs, platformatic, confluent string
+	bootstrap, only, tables                                 string
+	count                                                   int
+	skipAbsent, tier, quorum                                bool
+	limit, within                                           time.Duration
 
 	tierer *tierall.Tierer // nil without -tier
 }
@@ -48,13 +49,15 @@ func main() {
 	flag.StringVar(&opt.kafka, "kafka", "../kafka/kafka.sh", "path of the script that runs Kafka's tools; empty: not installed")
 	flag.StringVar(&opt.python, "python", "", "path of a Python with confluent-kafka; empty: not installed")
 	flag.StringVar(&opt.kafkajs, "kafkajs", "", "path of kafkajs/client.js with its packages installed; empty: not installed")
+	flag.StringVar(&opt.platformatic, "platformatic", "", "the same for platformatic/client.js")
 	flag.StringVar(&opt.confluent, "confluent", "", "path of the program built from confluent/; empty: not installed")
 	flag.StringVar(&opt.bootstrap, "bootstrap", "", "addresses of other nodes to test, such as those of a real Kafka")
-	flag.StringVar(&opt.tables, "tables", "codecs,groups,transactions,tools,shares,configs,logins", "tables to make")
+	flag.StringVar(&opt.tables, "tables", "codecs,groups,transactions,tools,shares,restart,configs,logins", "tables to make")
 	flag.StringVar(&opt.only, "only", "", "run only clients whose name matches this regular expression (groups: \"NAME, ASSIGNORS\")")
 	flag.IntVar(&opt.count, "count", 10_000, "records in each round")
 	flag.BoolVar(&opt.skipAbsent, "skip-absent", false, "do not fail for clients that are not installed")
 	flag.BoolVar(&opt.tier, "tier", false, "tier every eligible topic with minimal local retention, except for the table of logins")
+	flag.BoolVar(&opt.quorum, "quorum", false, "make quorum the default commit rule")
 	flag.DurationVar(&opt.limit, "limit", 2*time.Minute, "time limit for each step of a round")
 	flag.DurationVar(&opt.within, "within", 3*time.Second, "longest time that a program of docs/start/first-program.md may take")
 	flag.Parse()
@@ -98,8 +101,8 @@ func (opt options) run(ctx context.Context) (ok bool, err error) {
 			fmt.Fprintln(os.Stderr, "kept the nodes' logs in", dir)
 		}
 	}()
-	if opt.bootstrap != "" && opt.tier {
-		return false, errors.New("-tier and -bootstrap exclude each other")
+	if opt.bootstrap != "" && (opt.tier || opt.quorum) {
+		return false, errors.New("-bootstrap excludes -tier and -quorum")
 	}
 	if opt.bootstrap != "" {
 		return opt.table(ctx, strings.Split(opt.bootstrap, ","), nil, dir), ctx.Err()
@@ -108,6 +111,9 @@ func (opt options) run(ctx context.Context) (ok bool, err error) {
 		return opt.table(ctx, nil, nil, dir), ctx.Err()
 	}
 	nodes := harness.Options{Binary: binary, Nodes: 3, Dir: dir, Settings: nodeSettings}
+	if opt.quorum {
+		quorumall.Configure(&nodes)
+	}
 	if opt.tier {
 		if err := tierall.Configure(&nodes); err != nil {
 			return false, err
@@ -131,7 +137,13 @@ func (opt options) run(ctx context.Context) (ok bool, err error) {
 			err = errors.Join(err, stopErr)
 		}()
 	}
-	return opt.table(ctx, cluster.Bootstrap(), cluster, dir), ctx.Err()
+	ok = opt.table(ctx, cluster.Bootstrap(), cluster, dir)
+	if opt.quorum && ctx.Err() == nil {
+		summary, err := quorumall.Summary(cluster)
+		fmt.Println(summary)
+		return ok, err
+	}
+	return ok, ctx.Err()
 }
 
 // table makes all tables, prints them and reports whether everything passed. cluster is nil if the nodes were started externally.
@@ -159,6 +171,9 @@ func (opt options) table(ctx context.Context, seeds []string, cluster *harness.C
 	if strings.Contains(opt.tables, "shares") {
 		table.Tools = append(table.Tools, opt.shareGroups(ctx, seeds)...)
 	}
+	if strings.Contains(opt.tables, "restart") {
+		table.Tools = append(table.Tools, opt.restartRows(ctx, cluster)...)
+	}
 	if strings.Contains(opt.tables, "configs") && opt.wanted("Kafka's tools") { // last on these nodes, because it restarts them
 		table.Tools = append(table.Tools, opt.kafkaTools().brokerConfigs(ctx, seeds, cluster, opt.limit)...)
 	}
@@ -181,7 +196,12 @@ func (opt options) clients() []Client {
 		script{name: "confluent-kafka-go", command: words(opt.confluent), traits: Traits{Codecs: Codecs}},
 		script{name: "confluent-kafka (Python)", command: words(opt.python, "python/client.py"), traits: Traits{Codecs: Codecs}},
 		script{name: "kafkajs", command: words("node", opt.kafkajs), traits: Traits{Codecs: Codecs}},
+		opt.platformaticClient(),
 	}
+}
+
+func (opt options) platformaticClient() script {
+	return script{name: "@platformatic/kafka", command: words("node", opt.platformatic), traits: Traits{Codecs: Codecs}}
 }
 
 // words returns a command line, or nil if a word is empty, which means that the program is not installed.

@@ -2,7 +2,7 @@
 # Tests cordwood with many Kafka clients. It installs the clients into .cache/clients, starts three nodes, runs every client
 # and prints one table. Run "make build" first. Arguments are passed to the test program, for example: run.sh -only "sarama|kcat"
 #
-# It needs Go, and for some of the clients kcat, a C compiler, Python 3 with venv, Node with npm, or Java with Maven. Clients
+# It needs Go, and for some of the clients kcat, a C compiler, Python 3 with venv, Node 24 with npm, or Java with Maven. Clients
 # that cannot run are listed and fail the run, unless -skip-absent is given.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
@@ -28,17 +28,21 @@ if ! { [ -x "$python" ] || python3 -m venv "$cache/python"; } >"$cache/python.lo
 fi
 
 # Node looks for packages next to the client, so the client is copied to where they are installed.
-kafkajs=$cache/kafkajs
-mkdir -p "$kafkajs"
-cp "$here"/kafkajs/{client.js,package.json,package-lock.json} "$kafkajs"
-if ! cmp -s "$kafkajs/package-lock.json" "$kafkajs/installed"; then
-  if (cd "$kafkajs" && npm ci --no-audit --no-fund) >"$cache/kafkajs.log" 2>&1; then
-    cp "$kafkajs/package-lock.json" "$kafkajs/installed"
-  else
-    missing "Node with npm, or the packages of kafkajs (see $cache/kafkajs.log)"
-    kafkajs=
+node_client() { # directory; prints the path of the client, or nothing
+  local dir=$cache/$1
+  mkdir -p "$dir"
+  cp "$here/$1"/{client.js,package.json,package-lock.json} "$dir"
+  if ! cmp -s "$dir/package-lock.json" "$dir/installed"; then
+    if ! (cd "$dir" && npm ci --engine-strict --no-audit --no-fund) >"$dir.log" 2>&1; then
+      missing "a recent Node with npm, or the packages of $1 (see $dir.log)"
+      return
+    fi
+    cp "$dir/package-lock.json" "$dir/installed"
   fi
-fi
+  echo "$dir/client.js"
+}
+kafkajs=$(node_client kafkajs)
+platformatic=$(node_client platformatic)
 
 cd "$here"
 confluent=$cache/confluent-kafka-go
@@ -50,4 +54,4 @@ CGO_ENABLED=0 go test . # checks that the test program notices failures
 CGO_ENABLED=0 go build -trimpath -o "$cache/clients" .
 
 exec "$cache/clients" -binary "$root/bin/cordwood" -kafka "$kafka" \
-  -python "$python" -kafkajs "${kafkajs:+$kafkajs/client.js}" -confluent "$confluent" "$@"
+  -python "$python" -kafkajs "$kafkajs" -platformatic "$platformatic" -confluent "$confluent" "$@"

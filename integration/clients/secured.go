@@ -19,6 +19,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/quorumall"
 	"cordwood/transport/certs"
 )
 
@@ -48,13 +49,17 @@ func (opt options) secured(ctx context.Context, table *Table, dir string) (err e
 	}
 	table.Logins = logins
 	pair := fmt.Sprintf("cert_file: %q, key_file: %q", filepath.Join(dir, "node.pem"), filepath.Join(dir, "node-key.pem"))
-	cluster, err := harness.New(harness.Options{Binary: opt.binary, Nodes: 3, Dir: dir, Settings: settings,
+	nodes := harness.Options{Binary: opt.binary, Nodes: 3, Dir: dir, Settings: settings,
 		ClusterSettings: []string{fmt.Sprintf("secret_file: %q", filepath.Join(dir, "secret"))},
 		Listeners: map[string]string{
 			"certs":  fmt.Sprintf("tls: { %s, client_ca_file: %q, client_auth: required }", pair, filepath.Join(dir, "ca.pem")),
 			"logins": fmt.Sprintf("tls: { %s }, login: { mechanisms: [PLAIN, SCRAM-SHA-256, SCRAM-SHA-512, OAUTHBEARER] }", pair),
 			"tls":    fmt.Sprintf("tls: { %s }", pair),
-		}})
+		}}
+	if opt.quorum {
+		quorumall.Configure(&nodes)
+	}
+	cluster, err := harness.New(nodes)
 	if err != nil {
 		return err
 	}

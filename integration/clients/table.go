@@ -145,7 +145,7 @@ func (t *Table) Write(w io.Writer) {
 	}
 	if len(t.Tools) > 0 {
 		fmt.Fprintln(w)
-		writeRow(w, []string{"Kafka's tool", "what it did", ""})
+		writeRow(w, []string{"program", "what it did", ""})
 		writeRow(w, slices.Repeat([]string{"---"}, 3))
 		for _, r := range t.Tools {
 			writeRow(w, []string{r.Tool, r.Did, verdict(r.Fault)})

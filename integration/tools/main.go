@@ -26,7 +26,7 @@ import (
 type options struct {
 	binary, kafka, sources, cache, out string
 	only                               *regexp.Regexp
-	download, skipAbsent, tier         bool
+	download, skipAbsent, tier, quorum bool
 	migrate, benchmark                 bool
 	bench                              mirrorBenchOptions
 }
@@ -42,6 +42,7 @@ func main() {
 	flag.BoolVar(&opt.download, "download", false, "only download the programs")
 	flag.BoolVar(&opt.skipAbsent, "skip-absent", false, "do not fail for programs that are not installed")
 	flag.BoolVar(&opt.tier, "tier", false, "tier every eligible topic with minimal local retention")
+	flag.BoolVar(&opt.quorum, "quorum", false, "make quorum the default commit rule")
 	flag.BoolVar(&opt.migrate, "migrate", false, "only migrate the clients of a real Kafka to Cordwood; -only then matches its version")
 	flag.BoolVar(&opt.benchmark, "bench-mirror", false, "only compare the throughput of cordwood mirror run and MirrorMaker 2")
 	opt.bench.register()
@@ -74,8 +75,8 @@ func (opt options) run(ctx context.Context) error {
 		}
 		opt.cache = filepath.Join(dir, "cordwood-tools")
 	}
-	if opt.tier && (opt.benchmark || opt.migrate) {
-		return errors.New("-tier excludes -migrate and -bench-mirror")
+	if (opt.tier || opt.quorum) && (opt.benchmark || opt.migrate) {
+		return errors.New("-tier and -quorum exclude -migrate and -bench-mirror")
 	}
 	if opt.benchmark {
 		return opt.benchMirror(ctx)

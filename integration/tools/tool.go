@@ -8,6 +8,7 @@ import (
 	"time"
 
 	"cordwood/integration/harness"
+	"cordwood/integration/internal/quorumall"
 	"cordwood/integration/internal/tierall"
 )
 
@@ -28,7 +29,7 @@ type tool struct {
 }
 
 // tools are all rows of the table.
-var tools = []tool{connect, mirror, streams, flink, spring, quix, faust, apicurio,
+var tools = []tool{connect, mirror, streams, flink, spark, spring, quix, faust, apicurio,
 	confluentRegistry, karapace, exporter, kminion, redpandaConsole, kafbat,
 	connect.withEOS(), streams.withEOS(), flink.withEOS(), spring.withEOS(), quix.withEOS()}
 
@@ -57,6 +58,17 @@ type row struct {
 	fault error
 }
 
+// configureNodes applies -quorum and -tier.
+func (opt options) configureNodes(nodes *harness.Options) error {
+	if opt.quorum {
+		quorumall.Configure(nodes)
+	}
+	if opt.tier {
+		return tierall.Configure(nodes)
+	}
+	return nil
+}
+
 // do starts three nodes and runs the program.
 func (t tool) do(ctx context.Context, opt options, dir string) (r row) {
 	ctx, cancel := context.WithTimeout(ctx, toolTimeout)
@@ -69,8 +81,8 @@ func (t tool) do(ctx context.Context, opt options, dir string) (r row) {
 	}
 	began := time.Now()
 	adjust := t.nodes
-	if opt.tier { // only migrations have options of their own
-		adjust = tierall.Configure
+	if adjust == nil { // only migrations have options of their own
+		adjust = opt.configureNodes
 	}
 	s, err := newStage(ctx, opt.binary, filepath.Join(dir, t.id()), adjust)
 	s.installed, s.kafka, s.sources = installed, opt.kafka, opt.sources
@@ -80,6 +92,11 @@ func (t tool) do(ctx context.Context, opt options, dir string) (r row) {
 	}
 	if err == nil {
 		err = t.run(ctx, s)
+	}
+	if err == nil && opt.quorum {
+		var summary string
+		summary, err = quorumall.Summary(s.cluster)
+		s.note("%s", summary)
 	}
 	if err != nil {
 		err = fmt.Errorf("%w\n%s", err, s.tails())
