@@ -20,6 +20,7 @@ func (s *State) alterTopicConfigs(c TopicConfigChange) error {
 	tierChanges := t.tierChanges(configs)
 	t = s.mutableTopic(c.Topic)
 	t.Configs = configs
+	t.ExplicitDefaults = markExplicit(t.ExplicitDefaults, c.Explicit)
 	t.StrictAcks = t.StrictAcks || s.makesAcksStrict(&c)
 	s.pending.topics[c.Topic] = struct{}{}
 	for _, r := range updates {

@@ -31,10 +31,10 @@ var commandKinds = map[Kind]struct {
 	KindFenceBrokers:       {1, MinLevel, func() Command { return new(FenceBrokers) }},
 	KindUnfenceBroker:      {1, MinLevel, func() Command { return new(UnfenceBroker) }},
 	KindUnregisterBroker:   {1, MinLevel, func() Command { return new(UnregisterBroker) }},
-	KindCreateTopics:       {3, MinLevel, func() Command { return new(CreateTopics) }},
+	KindCreateTopics:       {4, MinLevel, func() Command { return new(CreateTopics) }},
 	KindDeleteTopics:       {1, MinLevel, func() Command { return new(DeleteTopics) }},
 	KindCreatePartitions:   {2, MinLevel, func() Command { return new(CreatePartitions) }},
-	KindAlterTopicConfigs:  {3, MinLevel, func() Command { return new(AlterTopicConfigs) }},
+	KindAlterTopicConfigs:  {4, MinLevel, func() Command { return new(AlterTopicConfigs) }},
 	KindAlterPartitions:    {1, MinLevel, func() Command { return new(AlterPartitions) }},
 	KindElect:              {1, MinLevel, func() Command { return new(Elect) }},
 	KindUnsafeElect:        {2, MinLevel, func() Command { return new(UnsafeElect) }},
@@ -101,6 +101,9 @@ func writtenVersion(cmd Command) uint16 {
 	switch cmd.Kind() {
 	case KindCreateTopics, KindAlterTopicConfigs, KindCreatePartitions:
 		level := NeedsLevel(cmd)
+		if level >= AcksLevel {
+			return 4
+		}
 		if cmd.Kind() != KindCreatePartitions && level >= ImportLevel {
 			return 3
 		}

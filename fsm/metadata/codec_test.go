@@ -227,6 +227,11 @@ func samples(level int32) []Command {
 	case AcksLevel:
 		return []Command{&BeginElection{Elections: []ElectionStart{{
 			Partition: record.PartitionID{Topic: record.TopicID{1, 2, 3}, Partition: 4}, LeaderEpoch: 3, Leader: 2, PartitionEpoch: new(int32(7)),
+		}}}, &CreateTopics{Topics: []NewTopic{{
+			ID: record.TopicID{1, 2, 3}, Name: "t", Configs: map[string]string{SettingMinISR: "1"}, Assignment: [][]int32{{1}},
+			Explicit: map[string]bool{SettingMinISR: true},
+		}}}, &AlterTopicConfigs{Topics: []TopicConfigChange{{
+			Topic: record.TopicID{1, 2, 3}, Explicit: map[string]bool{SettingMinISR: false, SettingCleanupPolicy: true},
 		}}}}
 	case RolesLevel:
 		return []Command{&RegisterBroker{Broker: Broker{ID: 2, Incarnation: "i", DirectoryID: "d", Roles: ControllerOnly}, ProducerIDFloor: 7}}

@@ -160,6 +160,8 @@ type NewTopic struct {
 	Forced bool `json:"forced,omitempty"`
 	// Import makes the topic read-only until it is promoted. Only Owner and PauseCompaction are used. Since metadata level 11.
 	Import *Import `json:"import,omitempty"`
+	// Explicit has the names of Topic.ExplicitDefaults. Since metadata level 18.
+	Explicit map[string]bool `json:"explicit,omitempty"`
 }
 
 // CreateTopics creates topics; each succeeds or fails independently.
@@ -207,6 +209,8 @@ type TopicConfigChange struct {
 	Forced bool `json:"forced,omitempty"`
 	// ImportEpoch is set by an importer, whose change applies only while the topic is read-only at that epoch. Since metadata level 11.
 	ImportEpoch int32 `json:"importEpoch,omitempty"`
+	// Explicit adds names to Topic.ExplicitDefaults (true) or removes them (false). Since metadata level 18.
+	Explicit map[string]bool `json:"explicit,omitempty"`
 }
 
 // AlterTopicConfigs changes settings; each topic succeeds or fails independently. A value is computed by the proposer, so that

@@ -58,7 +58,7 @@ const ForkLevel int32 = 17
 
 // AcksLevel makes acks=all wait for a numeric min.acks too, on topics that are created, or whose min.acks is set, from then on. It
 // also lets a leader cancel a leadership transfer under the quorum rule (ElectionStart.PartitionEpoch), and ends the earlier
-// handshake between nodes whose secret is a password.
+// handshake between nodes whose secret is a password. It adds Topic.ExplicitDefaults.
 const AcksLevel int32 = 18
 
 // NeedsLevel is the lowest finalised metadata level at which a command may be proposed: a node of a lower one could not apply it.
@@ -118,6 +118,9 @@ func NeedsLevel(cmd Command) int32 {
 
 // NeedsLevel is the lowest metadata level at which such a topic may be created.
 func (n *NewTopic) NeedsLevel() int32 {
+	if len(n.Explicit) > 0 {
+		return AcksLevel
+	}
 	if enabled(n.Configs, SettingRemoteStorage) {
 		return TieringLevel
 	}
@@ -139,6 +142,9 @@ func (n *NewTopic) NeedsLevel() int32 {
 // NeedsLevel is the lowest metadata level at which such a change may be made. A proposer leaves out a rule and a durability that are
 // unchanged.
 func (c *TopicConfigChange) NeedsLevel() int32 {
+	if len(c.Explicit) > 0 {
+		return AcksLevel
+	}
 	if enabled(c.Set, SettingRemoteStorage) {
 		return TieringLevel
 	}

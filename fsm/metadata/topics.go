@@ -41,6 +41,7 @@ func (s *State) createTopic(n NewTopic) error {
 		return err
 	}
 	t := &Topic{ID: n.ID, Name: n.Name, Configs: maps.Clone(n.Configs), StrictAcks: s.head.level >= AcksLevel}
+	t.ExplicitDefaults = markExplicit(nil, n.Explicit)
 	if n.Import != nil {
 		if err := s.beginImport(t, &template, *n.Import); err != nil {
 			return err

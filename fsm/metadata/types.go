@@ -184,4 +184,6 @@ type Topic struct {
 	Tier       *Tier             `json:"tier,omitempty"`    // nil unless it is tiered
 	// StrictAcks means that a numeric min.acks applies to acks=all too: the topic was created, or its min.acks set, at AcksLevel or later.
 	StrictAcks bool `json:"strictAcks,omitempty"`
+	// ExplicitDefaults names the configs that a client has set to the value that the cluster would have stored anyway. Sorted.
+	ExplicitDefaults []string `json:"explicitDefaults,omitempty"`
 }

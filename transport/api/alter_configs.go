@@ -153,7 +153,7 @@ func (h *Handlers) alterConfigs(ctx context.Context, r *transport.Request, alter
 			}
 		default:
 			var change metadata.TopicConfigChange
-			if change, a.err = h.planAlteration(img, a); a.err == nil && len(change.Set)+len(change.Remove) > 0 {
+			if change, a.err = h.planAlteration(img, a); a.err == nil && len(change.Set)+len(change.Remove)+len(change.Explicit) > 0 {
 				ofTopics, topics.Topics = append(ofTopics, i), append(topics.Topics, change)
 			}
 		}
@@ -281,6 +281,7 @@ func (h *Handlers) planAlteration(img *metadata.Image, a *alteration) (metadata.
 	}
 	h.restoreInitialConfigs(dynamic, t, &change)
 	a.keepRestatedMinAcks(img, t, &change)
+	h.markExplicitDefaults(img, t, a, &change)
 	if err := h.checkConfigConsistency(dynamic, metadata.Altered(t.Configs, change.Set, change.Remove)); err != nil {
 		return change, err
 	}

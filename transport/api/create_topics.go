@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"fmt"
+	"maps"
 	"slices"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -192,7 +193,10 @@ func (h *Handlers) createdEarlier(
 	id := topicID(requestID(ctx), requested.Topic)
 	if t := img.TopicByID(id); t != nil {
 		h.awaitLeaders(ctx, id, 0)
-		n := metadata.NewTopic{ID: id, Name: t.Name, Configs: t.Configs}
+		n := metadata.NewTopic{ID: id, Name: t.Name, Configs: t.Configs, Explicit: map[string]bool{}}
+		for _, name := range t.ExplicitDefaults {
+			n.Explicit[name] = true
+		}
 		for _, p := range t.Partitions {
 			n.Assignment = append(n.Assignment, p.Replicas)
 		}
@@ -257,7 +261,7 @@ func (h *Handlers) planTopic(r *transport.Request, img *metadata.Image, t reques
 		return n, err
 	}
 	replicas := len(n.Assignment[0])
-	h.addInitialConfigs(dynamic, &n, replicas)
+	h.addInitialConfigs(img, &n, replicas)
 	if err := checkNewTopic(&n, replicas); err != nil {
 		return n, err
 	}
@@ -382,9 +386,9 @@ func (h *Handlers) topicCreated(r *transport.Request, n *metadata.NewTopic) kmsg
 	t.NumPartitions, t.ReplicationFactor = int32(len(n.Assignment)), int16(len(n.Assignment[0]))
 	dynamic := h.Metadata.Image().DynamicConfigs(metadata.NoNode)
 	minISR := h.minISRFor(dynamic, len(n.Assignment[0]))
-	initial := h.initialConfigs(dynamic, len(n.Assignment[0]))
+	initial, explicit := h.initialConfigs(dynamic, len(n.Assignment[0])), slices.Collect(maps.Keys(n.Explicit))
 	for _, s := range metadata.Settings() {
-		d := h.describeSetting(&s, n.Configs, dynamic, minISR).withInitialConfig(&s, initial, dynamic)
+		d := h.describeSetting(&s, n.Configs, dynamic, minISR).withInitialConfig(&s, initial, explicit, dynamic)
 		c := kmsg.NewCreateTopicsResponseTopicConfig()
 		c.Name, c.Source, c.Value = s.Name, int8(d.source), &d.value
 		if raw, own := n.Configs[s.Name]; own {

@@ -169,7 +169,7 @@ func (h *Handlers) topicEntries(img *metadata.Image, t *metadata.Topic) []config
 	restored := h.restoredConfigs(dynamic, t)
 	var l []configEntry
 	for _, s := range metadata.Settings() {
-		d := h.describeSetting(&s, own, dynamic, minISR).withInitialConfig(&s, restored, dynamic)
+		d := h.describeSetting(&s, own, dynamic, minISR).withInitialConfig(&s, restored, t.ExplicitDefaults, dynamic)
 		e := configEntry{name: s.Name, doc: s.Documentation(), kind: kmsg.ConfigType(s.Type), describedSetting: d}
 		if d.source == kmsg.ConfigSourceDynamicTopicConfig && d.value != s.Default {
 			e.noEffect = s.NoEffect

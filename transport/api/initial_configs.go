@@ -36,10 +36,14 @@ func (h *Handlers) initialConfigs(dynamic metadata.DynamicConfigs, replicas int)
 	return configs
 }
 
-// addInitialConfigs gives a new topic the initial configs that its request does not set.
-func (h *Handlers) addInitialConfigs(dynamic metadata.DynamicConfigs, n *metadata.NewTopic, replicas int) {
-	for name, value := range h.initialConfigs(dynamic, replicas) {
-		if _, set := n.Configs[name]; set {
+// addInitialConfigs gives a new topic the initial configs that its request does not set, and marks those that it sets to the same value.
+func (h *Handlers) addInitialConfigs(img *metadata.Image, n *metadata.NewTopic, replicas int) {
+	n.Explicit = map[string]bool{}
+	for name, value := range h.initialConfigs(img.DynamicConfigs(metadata.NoNode), replicas) {
+		if requested, set := n.Configs[name]; set {
+			if img.Level() >= metadata.AcksLevel && sameValue(name, requested, value) {
+				n.Explicit[name] = true
+			}
 			continue
 		}
 		if n.Configs == nil {
@@ -71,10 +75,39 @@ func (h *Handlers) restoreInitialConfigs(dynamic metadata.DynamicConfigs, t *met
 	})
 }
 
+// markExplicitDefaults adds to a complete change which configs the client sets to their initial value, and which of those it deletes.
+// Neither need change a value.
+func (h *Handlers) markExplicitDefaults(img *metadata.Image, t *metadata.Topic, a *alteration, change *metadata.TopicConfigChange) {
+	if img.Level() < metadata.AcksLevel {
+		return
+	}
+	initial := h.restoredConfigs(img.DynamicConfigs(metadata.NoNode), t)
+	altered := metadata.Altered(t.Configs, change.Set, change.Remove)
+	marks := map[string]bool{}
+	if a.replace {
+		for _, name := range t.ExplicitDefaults {
+			marks[name] = false
+		}
+	}
+	for _, e := range a.edits {
+		value, stored := initial[e.name]
+		marks[e.name] = e.op != kmsg.IncrementalAlterConfigOpDelete && stored && sameValue(e.name, altered[e.name], value)
+	}
+	maps.DeleteFunc(marks, func(name string, marked bool) bool { return marked == slices.Contains(t.ExplicitDefaults, name) })
+	change.Explicit = marks
+}
+
+// sameValue reports whether two spellings are the same value of a topic config.
+func sameValue(name, a, b string) bool {
+	s, known := metadata.LookupSetting(name)
+	return known && canonicalValue(s, a) == canonicalValue(s, b)
+}
+
 // withInitialConfig adds what deleting a topic's config would restore to its description. If that is the present value, it is described
-// as inherited: a declarative tool deletes every config of the topic's own that it has not set, until none is left.
+// as inherited, unless a client has set it (explicit). A declarative tool compares the topic's own configs with those that it has set,
+// and repeats its change as long as they differ in either direction.
 func (d describedSetting) withInitialConfig(
-	s *metadata.Setting, initial map[string]string, dynamic metadata.DynamicConfigs,
+	s *metadata.Setting, initial map[string]string, explicit []string, dynamic metadata.DynamicConfigs,
 ) describedSetting {
 	raw, restores := initial[s.Name]
 	if !d.stored || !restores {
@@ -86,7 +119,7 @@ func (d describedSetting) withInitialConfig(
 	}
 	own := d.synonyms[0]
 	builtIn := slices.DeleteFunc(slices.Clone(d.synonyms), func(y synonym) bool { return y.source != kmsg.ConfigSourceDefaultConfig })
-	if own.value == restored.value {
+	if own.value == restored.value && !slices.Contains(explicit, s.Name) {
 		d.source = restored.source
 		d.synonyms = append([]synonym{restored}, builtIn...)
 	} else {

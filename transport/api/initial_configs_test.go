@@ -97,3 +97,25 @@ func TestStoredDynamicDefaultIsInherited(t *testing.T) {
 	require.Zero(t, created(t, w, "t", 1, 3).ErrorCode)
 	require.Equal(t, []string{"quorum DYNAMIC_DEFAULT_BROKER_CONFIG"}, sourcesOf(w, "t", rule))
 }
+
+// TestDefaultThatAClientSetsIsItsOwn: a declarative tool would otherwise set it again in every run.
+func TestDefaultThatAClientSetsIsItsOwn(t *testing.T) {
+	const minISR, policy = metadata.SettingMinISR, metadata.SettingCleanupPolicy
+	w := apitest.New(t, 1, 2, 3)
+	w.Handlers.Node.InitialTopicConfigs = map[string]string{minISR: "3", policy: "compact"}
+	require.Zero(t, created(t, w, "t", 1, 3, minISR, "3").ErrorCode)
+	require.Equal(t, map[string]string{minISR: "3"}, ownConfigs(w, "t"))
+
+	require.Zero(t, altered(w, "t", false, to(policy, "compact")).ErrorCode)
+	require.Equal(t, map[string]string{minISR: "3", policy: "compact"}, ownConfigs(w, "t"))
+
+	require.Zero(t, altered(w, "t", false, map[string]*string{minISR: nil}).ErrorCode)
+	require.Equal(t, map[string]string{policy: "compact"}, ownConfigs(w, "t"))
+
+	replace := kmsg.NewPtrAlterConfigsRequest()
+	replace.Resources = []kmsg.AlterConfigsRequestResource{{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: "t",
+		Configs: []kmsg.AlterConfigsRequestResourceConfig{{Name: minISR, Value: new("3")}}}}
+	require.Zero(t, w.Call(2, replace).(*kmsg.AlterConfigsResponse).Resources[0].ErrorCode)
+	require.Equal(t, map[string]string{minISR: "3"}, ownConfigs(w, "t"))
+	require.Equal(t, w.Handlers.Node.InitialTopicConfigs, w.Image().Topic("t").Configs)
+}
