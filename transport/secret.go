@@ -53,7 +53,7 @@ func (s *Secret) Set(all [][]byte) (changed bool) {
 
 func stretch(secrets [][]byte, cluster string) (keys [][]byte, err error) {
 	for _, secret := range secrets {
-		key, err := pbkdf2.Key(sha256.New, string(secret), []byte("cordwood node secret "+cluster), stretchIterations, sha256.Size)
+		key, err := pbkdf2.Key(sha256.New, string(secret), []byte("cordwood-node-secret:"+cluster), stretchIterations, sha256.Size)
 		if err != nil {
 			return nil, err
 		}
