@@ -36,7 +36,9 @@ func TestNotifiesLeaderOncePerTransfer(t *testing.T) {
 	d := w.duties
 	p := w.partition()
 	leader := metadata.BrokerEpoch{ID: 1, Epoch: w.epoch[1]}
-	ask := func() *Transfer { return d.HandOver([]Start{automaticStart(p, 3, KindPreferred)}, w.state.Image(), w.now)[0] }
+	ask := func() *Transfer {
+		return d.HandOver([]Start{automaticStart(p, 3, KindPreferred)}, w.state.Image(), w.now)[0]
+	}
 	h := ask()
 	require.Empty(t, d.Asked(metadata.BrokerEpoch{ID: 2, Epoch: w.epoch[2]}))
 	require.Empty(t, d.Asked(metadata.BrokerEpoch{ID: 1, Epoch: w.epoch[1] + 1}))

@@ -11,8 +11,8 @@ import (
 	"github.com/spf13/cobra"
 
 	"cordwood/cmd/cordwood/internal/cli"
-	"cordwood/fsm/access"
 	"cordwood/cmd/cordwood/internal/copycmd"
+	"cordwood/fsm/access"
 	"cordwood/transport/client"
 )
 
