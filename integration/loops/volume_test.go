@@ -58,6 +58,7 @@ func snapshot(t *testing.T, n *harness.Node) string {
 func rollBack(t *testing.T, n *harness.Node, to string) {
 	t.Helper()
 	e2e.Exec(t, "umount", n.DataDir())
+	require.NoError(t, os.Remove(image(n))) // see replaceVolume
 	e2e.Exec(t, "cp", "--sparse=always", to, image(n))
 	e2e.Exec(t, "mount", "-o", "loop", image(n), n.DataDir())
 }
