@@ -209,3 +209,6 @@ func (s *Steps) ShutdownStep() (lag int64) {
 	}
 	return lag
 }
+
+// HandOver is that of the manager. The pauses end with Tick.
+func (s *Steps) HandOver(items []metadata.LeaderTransfer) { s.Manager.HandOver(items) }
