@@ -20,7 +20,8 @@ func (w *world) beginTransfer(leader, to int32) *transfer {
 }
 
 func (w *world) transferTo(to int32) metadata.LeaderTransfer {
-	return metadata.LeaderTransfer{Partition: w.head().ID, LeaderEpoch: w.head().LeaderEpoch, To: to, PauseMS: int32(transferPause.Milliseconds())}
+	p := w.head()
+	return metadata.LeaderTransfer{Partition: p.ID, LeaderEpoch: p.LeaderEpoch, To: to, PauseMS: int32(transferPause.Milliseconds())}
 }
 
 // readyFor returns the report of a transfer that is ready in the current partition epoch.
