@@ -105,7 +105,7 @@ const (
 
 // serve responds to the kernel until the file is unmounted.
 func (d *failingDevice) serve(fuse int) {
-	defer unix.Close(fuse)
+	defer func() { _ = unix.Close(fuse) }()
 	request := make([]byte, 2*fuseMaxWrite)
 	for {
 		n, err := unix.Read(fuse, request)
