@@ -33,6 +33,16 @@ func TestS230_CountAndCommitAreBothAwaited(t *testing.T) {
 	}
 }
 
+func TestS230_TopicCanRequireTheCommit(t *testing.T) {
+	byBoth(t, Setup{}, func(t *testing.T, w *World) {
+		setMinAcksTo(t, w, "all")
+		x := w.put(A, 1)
+		require.False(t, x.done)
+		w.sync(B, C)
+		require.True(t, x.acked())
+	})
+}
+
 // TestS231_WriteThatCannotBeAcknowledgedIsNotAppended: each retry would be another record for consumers.
 func TestS231_WriteThatCannotBeAcknowledgedIsNotAppended(t *testing.T) {
 	passLagTime := func(w *World, meanwhile func()) {
