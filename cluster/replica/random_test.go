@@ -73,7 +73,7 @@ func (w *walker) node() *member { return w.nodes[1+w.rng.Int32N(3)] }
 // send produces a batch through n; the idempotent producer's is the same one until it is acknowledged.
 func (w *walker) send(n *member, idem bool) {
 	p := n.part()
-	if p == nil || p.leader == nil || p.log.EndOffset()-p.log.StartOffset() > 40 {
+	if p == nil || p.leader == nil || p.Paused() || p.log.EndOffset()-p.log.StartOffset() > 40 {
 		return
 	}
 	var batch []byte
