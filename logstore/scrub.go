@@ -76,7 +76,7 @@ type ScrubResult struct {
 }
 
 // Scrub reads the log from the device, up to its current end. It records damaged ranges, and rebuilds the other files if they are wrong.
-// If the system fails a call for another reason than damage, the scrub goes on with the next segment. It then returns the first such
+// If the system fails a call for another reason than damage, the scrub continues at the next segment. It then returns the first such
 // error, and does not count as complete.
 func (l *Log) Scrub(opt ScrubOptions) (result ScrubResult, err error) {
 	state := l.ScrubState()

@@ -8,7 +8,7 @@ import (
 )
 
 // A write with weak acks is acknowledged before it is committed, so an election may lose it. A planned change of leader must not. The
-// leader therefore prepares for one in the same way, whoever has planned it:
+// leader therefore prepares for one in the same way, regardless of what planned it:
 //
 //  1. It pauses appends, and from now on acknowledges only committed writes, which no clean election loses.
 //  2. It waits until no append is in flight, and every replica that can be elected has the whole log: all ISR members, or a majority
