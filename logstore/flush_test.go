@@ -212,7 +212,7 @@ func TestLog_FlushedRecordsSurvivePowerLossAfterRoll(t *testing.T) {
 	}
 }
 
-// TestLog_TruncationSurvivesPowerLoss is S42's truncation: neither the segments that were cut away nor their epochs come
+// TestLog_TruncationSurvivesPowerLoss: neither the segments that were cut away nor their epochs come
 // back, since their records would win an election.
 func TestLog_TruncationSurvivesPowerLoss(t *testing.T) {
 	cfg := testConfig()

@@ -103,7 +103,7 @@ func TestWronglyFencedLeaderLeadsAgainOnItsOwnReport(t *testing.T) {
 	require.Zero(t, counterValue(t, c.metrics.dataLoss))
 }
 
-// S12: the controller is killed after BeginElection, and a stale copy of that comes late.
+// The controller is killed after BeginElection, and a stale copy of that comes late.
 func TestControllerCrashDuringElectionLeavesOneLeader(t *testing.T) {
 	t.Parallel()
 	tc := newTestCluster(t, 3, nil)
@@ -140,7 +140,7 @@ func TestControllerCrashDuringElectionLeavesOneLeader(t *testing.T) {
 	tc.awaitVoters(1, 2, 3)
 }
 
-// S12, second half: the controller is killed with an election under way, at a random moment.
+// The controller is killed with an election under way, at a random moment.
 func TestElectionOfUnknownOutcomeIsAppliedAtMostOnce(t *testing.T) {
 	t.Parallel()
 	random := seeded(t)

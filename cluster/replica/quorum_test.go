@@ -187,7 +187,7 @@ func TestReportNamesItsEpoch(t *testing.T) {
 	require.Equal(t, first+1, w.reports[2].Epoch)
 }
 
-// TestDiskAcknowledgementsSurvivePowerLossOfAll is S42: all stay trusted and a majority elects at once.
+// TestDiskAcknowledgementsSurvivePowerLossOfAll: all replicas of a disk topic stay trusted, and a majority elects at once.
 func TestDiskAcknowledgementsSurvivePowerLossOfAll(t *testing.T) {
 	for _, rule := range []metadata.CommitRule{metadata.RuleISR, metadata.RuleQuorum} {
 		for seed := range uint64(6) {
@@ -243,7 +243,7 @@ func TestDiskAcknowledgementsSurvivePowerLossOfAll(t *testing.T) {
 	}
 }
 
-// TestTruncatedSegmentDoesNotReturn is S42's truncation: the replica that cut records of a later epoch must not win an
+// TestTruncatedSegmentDoesNotReturn: the replica that cut records of a later epoch must not win an
 // election with them after the power was lost.
 func TestTruncatedSegmentDoesNotReturn(t *testing.T) {
 	for seed := range uint64(6) {

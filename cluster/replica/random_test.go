@@ -141,8 +141,9 @@ func (w *walker) answer(s *sent, a partition.ProduceResult) {
 	case a.Err == nil:
 		for i, name := range s.names {
 			off := a.BaseOffset + int64(i)
-			require.Less(w.t, off, int64(len(w.ghost)), "I11: record %d acknowledged at %d, which is not committed", name, off)
-			require.Equal(w.t, name, w.ghost[off].name, "I15: acknowledged at %d", off)
+			require.Less(w.t, off, int64(len(w.ghost)), "acknowledged is committed: record %d acknowledged at %d, which is not committed",
+				name, off)
+			require.Equal(w.t, name, w.ghost[off].name, "acknowledged offset: acknowledged at %d", off)
 			w.acked[off] = name
 		}
 		w.stats["acked"]++
@@ -181,21 +182,21 @@ func (w *walker) observe() {
 		}
 		hw := p.log.HighWatermark()
 		if start, end := p.log.StartOffset(), p.log.EndOffset(); hw < start || hw > end {
-			w.t.Fatalf("I6: node %d has high watermark %d, log %d to %d", id, hw, start, end)
+			w.t.Fatalf("high watermark bounds: node %d has high watermark %d, log %d to %d", id, hw, start, end)
 		}
 		if hw > int64(len(w.ghost)) {
-			w.t.Fatalf("I2: node %d has high watermark %d, but leaders committed only %d records", id, hw, len(w.ghost))
+			w.t.Fatalf("committed prefix: node %d has high watermark %d, but leaders committed only %d records", id, hw, len(w.ghost))
 		}
 	}
 }
 
-// compare is I2 in full: below its high watermark every replica has the committed records.
+// compare checks that every replica has the committed records below its high watermark.
 func (w *walker) compare() {
 	for _, n := range w.nodes {
 		if p := n.part(); p != nil {
 			start, ls := lines(w.t, p.log)
 			for o := start; o < p.log.HighWatermark(); o++ {
-				require.Equal(w.t, w.ghost[o], ls[o-start], "I2: node %d at %d", n.id, o)
+				require.Equal(w.t, w.ghost[o], ls[o-start], "committed prefix: node %d at %d", n.id, o)
 			}
 			require.Empty(w.t, p.quarantined)
 		}
@@ -548,7 +549,7 @@ func (w *walker) healed() bool {
 	return true
 }
 
-// equal is I4 after all, and that nothing acknowledged is lost.
+// equal checks at the end that all logs match, and that nothing acknowledged is lost.
 func (w *walker) equal() {
 	start, want := lines(w.t, w.nodes[w.head().Leader].part().log)
 	for _, n := range w.nodes {
@@ -557,7 +558,8 @@ func (w *walker) equal() {
 		}
 		s, ls := lines(w.t, n.part().log)
 		from := max(s, start)
-		require.True(w.t, slices.Equal(want[from-start:], ls[from-s:]), "I4: node %d has %v, the leader %v", n.id, ls[from-s:], want[from-start:])
+		require.True(w.t, slices.Equal(want[from-start:], ls[from-s:]), "log matching: node %d has %v, the leader %v",
+			n.id, ls[from-s:], want[from-start:])
 	}
 	seen := map[int]bool{}
 	for i, l := range want {

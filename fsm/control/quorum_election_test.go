@@ -119,7 +119,7 @@ func TestObserversAndUntrustedReplicasDoNotVote(t *testing.T) {
 	require.NotContains(t, asked(p), int32(4))
 }
 
-// S54: two followers lose power, and the leader is fenced by mistake again and again.
+// Two followers lose power, and the leader is fenced by mistake again and again.
 func TestLastLeaderLeadsAgainOnItsOwnReport(t *testing.T) {
 	w := newQuorumWorld(t, 1, 2, 3)
 	w.comeBack(2)

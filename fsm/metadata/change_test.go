@@ -15,7 +15,7 @@ func (w *world) certs(p record.PartitionID, ids ...int32) (out []int64) {
 	return out
 }
 
-// S26: the rule of a topic changes from isr to quorum, and A fails at every step.
+// The rule of a topic changes from isr to quorum, and A fails at every step.
 func TestElectionsFollowOldRuleDuringChange(t *testing.T) {
 	start := func() (*world, record.PartitionID) {
 		w, p := abcOf(t, RuleISR, DurabilityMemory, 1)
@@ -63,7 +63,7 @@ func TestLaggingReplicasKeepVoteAfterRuleChange(t *testing.T) {
 	require.Equal(t, Offline, w.s.Image().Safety(w.at(p)))
 }
 
-// S27: the commit set is {A,B} and the ISR lists {A,C}: only C's own position proves the ISR rule.
+// The commit set is {A,B} and the ISR lists {A,C}: only C's own position proves the ISR rule.
 func TestReturnToISRRuleNeedsWholeISR(t *testing.T) {
 	w, p := abcOf(t, RuleQuorum, DurabilityMemory, 2)
 	require.NoError(t, w.alter(p, a, c))

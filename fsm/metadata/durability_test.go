@@ -6,7 +6,7 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// S48: B lost power and is not certified when the topic changes to disk. Afterwards only proven replicas are trusted.
+// B lost power and is not certified when the topic changes to disk. Afterwards only proven replicas are trusted.
 func TestChangeToDiskDoesNotTrustReplicaThatLostRecords(t *testing.T) {
 	for _, rule := range []CommitRule{RuleISR, RuleQuorum} {
 		w, p := abcOf(t, rule, DurabilityMemory, 2)
@@ -47,7 +47,7 @@ func TestReplicaNotProvenOnDiskLosesTrust(t *testing.T) {
 	require.ErrorIs(t, w.electReported(p, b, w.report(b, 1, 9), w.report(c, 1, 9)), ErrNotEligible, "C has no vote yet")
 }
 
-// S48, the other half: all lose power before the change is finished. It counts as in memory until then.
+// All lose power before the change to disk is finished. It counts as in memory until then.
 func TestPowerLossDuringChangeToDiskCountsAsInMemory(t *testing.T) {
 	w, p := abcOf(t, RuleQuorum, DurabilityMemory, 2)
 	require.NoError(t, w.configure(p, TopicConfigChange{Durability: DurabilityDisk}))
@@ -144,7 +144,7 @@ func TestChangeToMemoryDoesNotTrustLastLeaderAfterPowerLoss(t *testing.T) {
 	require.Equal(t, []int32{a, a}, []int32{w.at(p).Leader, w.at(p).LastLeader})
 }
 
-// An unsafe election under the quorum rule (S51) withdraws the other certificates, so that the next one is reported too.
+// An unsafe election under the quorum rule withdraws the other certificates, so that the next one is reported too.
 func TestUnsafeElectionCertifiesOnlyItsLeader(t *testing.T) {
 	w, p := abcOf(t, RuleQuorum, DurabilityMemory, 2)
 	unsafe := func(forced bool) UnsafeElection {
@@ -177,7 +177,7 @@ func TestUnsafeElectionCertifiesOnlyItsLeader(t *testing.T) {
 	require.Equal(t, []int32{b}, x.ISR)
 	w.unfence(a)
 	w.fence(b)
-	require.Contains(t, w.events(newDisk(b, "other disk")), EventPartitionUnsafe, "S51: B dies, and that is reported again")
+	require.Contains(t, w.events(newDisk(b, "other disk")), EventPartitionUnsafe, "B dies, and that is reported again")
 	require.Equal(t, OfflineUnsafe, w.s.Image().Safety(w.at(p)))
 }
 

@@ -13,7 +13,7 @@ import (
 )
 
 // logs is one partition of five nodes with what their logs hold, so that random histories show whether the metadata ever
-// lets a replica lead that lacks a committed record (I3). Replicas see records at once and copy in one step; what they send
+// lets a replica lead that lacks a committed record. Replicas see records at once and copy in one step; what they send
 // to the controller may come late and twice. The leader's side is as simple as is correct, since the metadata is what is
 // tested.
 type logs struct {

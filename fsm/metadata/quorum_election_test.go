@@ -43,7 +43,7 @@ func (w *world) damage(p record.PartitionID, id int32) {
 	require.NoError(w.t, w.one(&ReplicaDamaged{Broker: w.epoch(id), Partitions: []record.PartitionID{p}}))
 }
 
-// S12: a duplicate or late start of an election ends no leadership.
+// A duplicate or late start of an election ends no leadership.
 func TestRejectsStaleBeginElection(t *testing.T) {
 	w, p := abcOf(t, RuleQuorum, DurabilityMemory, 2)
 	start := ElectionStart{Partition: p, LeaderEpoch: 0, Leader: a}
@@ -89,16 +89,18 @@ func TestRejectsInvalidElectionByReports(t *testing.T) {
 		change func(w *world, p record.PartitionID, el *ReportedElection)
 		want   error
 	}{
-		"earlier epoch":     {func(_ *world, _ record.PartitionID, el *ReportedElection) { el.LeaderEpoch-- }, ErrFencedLeaderEpoch},
-		"future epoch":      {func(_ *world, _ record.PartitionID, el *ReportedElection) { el.LeaderEpoch++ }, ErrInvalidRequest},
-		"no majority":       {func(_ *world, _ record.PartitionID, el *ReportedElection) { el.Voters = el.Voters[:1] }, ErrNotEligible},
-		"nobody":            {func(_ *world, _ record.PartitionID, el *ReportedElection) { el.Voters = nil }, ErrNotEligible},
-		"leader not heard":  {func(w *world, _ record.PartitionID, el *ReportedElection) { el.Leader = w.epoch(a) }, ErrNotEligible},
-		"one voter twice":   {func(_ *world, _ record.PartitionID, el *ReportedElection) { el.Voters[1] = el.Voters[0] }, ErrInvalidRequest},
-		"voter not allowed": {func(w *world, _ record.PartitionID, el *ReportedElection) { el.Voters[1].Broker = w.epoch(d) }, ErrInvalidRequest},
-		"voter unknown":     {func(_ *world, _ record.PartitionID, el *ReportedElection) { el.Voters[1].Broker.ID = 77 }, ErrBrokerNotRegistered},
-		"earlier process":   {func(_ *world, _ record.PartitionID, el *ReportedElection) { el.Voters[1].Broker.Epoch-- }, ErrStaleBrokerEpoch},
-		"longer log":        {func(_ *world, _ record.PartitionID, el *ReportedElection) { el.Voters[1].End++ }, ErrNotEligible},
+		"earlier epoch":    {func(_ *world, _ record.PartitionID, el *ReportedElection) { el.LeaderEpoch-- }, ErrFencedLeaderEpoch},
+		"future epoch":     {func(_ *world, _ record.PartitionID, el *ReportedElection) { el.LeaderEpoch++ }, ErrInvalidRequest},
+		"no majority":      {func(_ *world, _ record.PartitionID, el *ReportedElection) { el.Voters = el.Voters[:1] }, ErrNotEligible},
+		"nobody":           {func(_ *world, _ record.PartitionID, el *ReportedElection) { el.Voters = nil }, ErrNotEligible},
+		"leader not heard": {func(w *world, _ record.PartitionID, el *ReportedElection) { el.Leader = w.epoch(a) }, ErrNotEligible},
+		"one voter twice":  {func(_ *world, _ record.PartitionID, el *ReportedElection) { el.Voters[1] = el.Voters[0] }, ErrInvalidRequest},
+		"voter not allowed": {func(w *world, _ record.PartitionID, el *ReportedElection) { el.Voters[1].Broker = w.epoch(d) },
+			ErrInvalidRequest},
+		"voter unknown": {func(_ *world, _ record.PartitionID, el *ReportedElection) { el.Voters[1].Broker.ID = 77 },
+			ErrBrokerNotRegistered},
+		"earlier process": {func(_ *world, _ record.PartitionID, el *ReportedElection) { el.Voters[1].Broker.Epoch-- }, ErrStaleBrokerEpoch},
+		"longer log":      {func(_ *world, _ record.PartitionID, el *ReportedElection) { el.Voters[1].End++ }, ErrNotEligible},
 		"newer epoch": {func(_ *world, _ record.PartitionID, el *ReportedElection) {
 			el.Voters[1].LastEpoch, el.Voters[1].End = 1, 0
 		}, ErrNotEligible},
@@ -125,7 +127,7 @@ func TestRejectsInvalidElectionByReports(t *testing.T) {
 	require.ErrorIs(t, w.electReported(p, b, w.report(b, 0, 5), w.report(c, 0, 5)), ErrInvalidRequest, "its leaders come from the ISR")
 }
 
-// S5: B loses power between its report and the election, and registers first. Its report describes a log that is gone.
+// B loses power between its report and the election, and registers first. Its report describes a log that is gone.
 func TestReportOfEndedProcessDoesNotCount(t *testing.T) {
 	w, p := abcOf(t, RuleQuorum, DurabilityMemory, 2)
 	w.fence(a)
@@ -144,7 +146,7 @@ func TestReportOfEndedProcessDoesNotCount(t *testing.T) {
 	require.ErrorIs(t, w.one(&ElectReported{Elections: []ReportedElection{el}}), ErrStaleBrokerEpoch)
 }
 
-// S6: X is elected and dies before it sees that. Its next process is not the one that was elected.
+// X is elected and dies before it sees that. Its next process is not the one that was elected.
 func TestRestartedLeaderDoesNotLead(t *testing.T) {
 	w, p := abcOf(t, RuleQuorum, DurabilityMemory, 2)
 	w.fence(a)
@@ -161,7 +163,7 @@ func TestRestartedLeaderDoesNotLead(t *testing.T) {
 	require.Contains(t, why, "away: [1], may have lost records: [2]")
 }
 
-// S54: two followers lose power; the leader is fenced by mistake, again and again, and comes back on its own report.
+// Two followers lose power; the leader is fenced by mistake, again and again, and comes back on its own report.
 func TestLastLeaderIsElectedByItsOwnReport(t *testing.T) {
 	w, p := abcOf(t, RuleQuorum, DurabilityMemory, 2)
 	w.restart(b, losePower)
@@ -197,7 +199,7 @@ func TestLastLeaderAfterPowerLossNeedsMajority(t *testing.T) {
 	require.NoError(t, w.electReported(p, b, w.report(a, 0, 5), w.report(b, 0, 6)))
 }
 
-// S42, metadata part: all lose power, and every copy of a disk topic still votes.
+// All lose power, and every copy of a disk topic still votes.
 func TestAllVoteAfterPowerLossOnDiskTopic(t *testing.T) {
 	w, p := abcOf(t, RuleQuorum, DurabilityDisk, 2)
 	for _, id := range []int32{a, b, c} {

@@ -262,7 +262,7 @@ func (c *chaos) trustworthy(cmd Command) map[record.PartitionID][]BrokerEpoch {
 }
 
 // watch keeps, for every partition, who holds all that may have been committed, at its worst: whenever the ISR is large
-// enough, something was committed that only its members hold. A replica that may be elected must be one of them (I3, I8).
+// enough, something was committed that only its members hold. A replica that may be elected must be one of them.
 func (c *chaos) watch(cmd Command, r Result) {
 	if reg, ok := cmd.(*RegisterBroker); ok && c.s.Image().Level() >= QuorumLevel {
 		if r.Err == nil && r.Index == c.index {
@@ -362,8 +362,8 @@ func seeds(t *testing.T, count int, run func(t *testing.T, seed uint64)) {
 	}
 }
 
-// TestNeverElectsReplicaThatMayLackRecords runs random logs; world checks I1 and the shape of records after every
-// command.
+// TestNeverElectsReplicaThatMayLackRecords runs random logs; world checks after every command that epochs only rise, that
+// an epoch has one leader, and that partition records are well-formed.
 func TestNeverElectsReplicaThatMayLackRecords(t *testing.T) {
 	reached := runChaos(t, MinLevel, 120, 150)
 	requireReached(t, reached,

@@ -57,7 +57,7 @@ func TestReorderingReplicasTakesOneRecord(t *testing.T) {
 	}
 }
 
-// S24b and step 0: new replicas start as observers. They neither count nor vote.
+// The new replicas of a reassignment start as observers. They neither count nor vote.
 func TestNewReplicasVoteOnceAllAreTrusted(t *testing.T) {
 	w, p := abcOf(t, RuleQuorum, DurabilityMemory, 2)
 	before := w.at(p)
@@ -93,7 +93,7 @@ func TestNewReplicasVoteOnceAllAreTrusted(t *testing.T) {
 	require.ErrorIs(t, w.enterJoint(p), ErrNoReassignment, "again")
 }
 
-// S46: a reassignment finishes only once both sets are proven, however high the high watermark is.
+// A reassignment finishes only once both sets are proven, however high the high watermark is.
 func TestReassignmentFinishNeedsBothReplicaSets(t *testing.T) {
 	w, p := abcOf(t, RuleQuorum, DurabilityMemory, 2)
 	w.joint(p, c, d, e)
@@ -145,7 +145,7 @@ func TestReassignmentStartsNewLeaderEpoch(t *testing.T) {
 	}
 }
 
-// S25: a finish from an older leader epoch, and one from an older partition epoch, arrive late.
+// A finish from an older leader epoch, and one from an older partition epoch, arrive late.
 func TestRejectsLateFinishOfReassignment(t *testing.T) {
 	w, p := abcOf(t, RuleQuorum, DurabilityMemory, 2)
 	require.NoError(t, w.reassign(p, c, d, e))
@@ -187,7 +187,7 @@ func TestReassignmentCanBeCancelledWithoutEvidence(t *testing.T) {
 	require.NoError(t, w.electReported(p, b, w.report(b, 2, 9), w.report(c, 1, 9)))
 }
 
-// S49: C is moved away and back, and a certificate of its first membership arrives late.
+// C is moved away and back, and a certificate of its first membership arrives late.
 func TestIgnoresCertificateOfEarlierMembership(t *testing.T) {
 	w, p := abcOf(t, RuleQuorum, DurabilityMemory, 2)
 	late := w.certification(p, c)
@@ -324,7 +324,7 @@ func TestMinISRFitsNewReplicas(t *testing.T) {
 	require.Equal(t, []int32{a, b, c}, w.at(p).Replicas)
 }
 
-// S47, metadata part: an expansion that is sent twice applies once. One that is rejected now may apply later, and raises the
+// An expansion that is sent twice applies once. One that is rejected now may apply later, and raises the
 // partition epoch then.
 func TestRepeatedISRExpansionAppliesOnce(t *testing.T) {
 	w, p := abc(t, 2)

@@ -16,7 +16,7 @@ func abc(t testing.TB, minISR int32) (*world, record.PartitionID) {
 	return w, w.topic("orders", minISR, []int32{a, b, c})
 }
 
-// S16: the leader proposes to add C; the request is under way while the controller fences C, then A.
+// The leader proposes to add C; the request is under way while the controller fences C, then A.
 func TestStaleISRExpansionDoesNotMakeNodeElectable(t *testing.T) {
 	w, p := abc(t, 2)
 	require.NoError(t, w.alter(p, a, b))
@@ -71,7 +71,7 @@ func TestRejectsInvalidISRProposal(t *testing.T) {
 	}
 }
 
-// S17: C comes back empty between its fetch and the proposal that counts on it.
+// C comes back empty between its fetch and the proposal that counts on it.
 func TestRejectsISRMemberOfEarlierProcess(t *testing.T) {
 	w, p := abc(t, 2)
 	require.NoError(t, w.alter(p, a, b))
@@ -84,7 +84,7 @@ func TestRejectsISRMemberOfEarlierProcess(t *testing.T) {
 	require.NoError(t, w.alter(p, a, b, c), "under its present epoch it is added")
 }
 
-// S20: the ISR shrinks to A, which then loses power. The ELR holds one that has everything.
+// The ISR shrinks to A, which then loses power. The ELR holds one that has everything.
 func TestELRSurvivesPowerLossOfLastISRMember(t *testing.T) {
 	w, p := abc(t, 2)
 	require.NoError(t, w.alter(p, a, b))
@@ -98,7 +98,7 @@ func TestELRSurvivesPowerLossOfLastISRMember(t *testing.T) {
 	require.Equal(t, int32(1), r.LeaderEpoch)
 }
 
-// S21: all are killed within one boot. None lost anything, so the first that returns leads.
+// All are killed within one boot. None lost anything, so the first that returns leads.
 func TestKilledNodesReturnWithoutLoss(t *testing.T) {
 	w, p := abc(t, 2)
 	w.fence(a)
@@ -116,7 +116,7 @@ func TestKilledNodesReturnWithoutLoss(t *testing.T) {
 	require.Zero(t, w.at(p).LossEpoch)
 }
 
-// S22, metadata part: all lose power. Only an unsafe election is left. The policy wait-all waits for all three reports, and the
+// All lose power. Only an unsafe election is left. The policy wait-all waits for all three reports, and the
 // event names what may be gone.
 func TestPowerLossOfAllNodesNeedsUnsafeElection(t *testing.T) {
 	w, p := abc(t, 2)
@@ -156,12 +156,12 @@ func TestPowerLossOfAllNodesNeedsUnsafeElection(t *testing.T) {
 	require.Contains(t, d.Events[0].Detail, "broker 3: last epoch 1, end 60, high watermark 95")
 	require.ErrorIs(t, elect(u), ErrElectionNotNeeded, "a copy of the command")
 
-	// S51: the new leader fails at once. The others were not certified: the loss is reported again.
+	// The new leader fails at once. The others were not certified: the loss is reported again.
 	w.restart(b, losePower)
 	require.Equal(t, OfflineUnsafe, w.s.Image().Safety(w.at(p)))
 }
 
-// S52: a lower minimum empties the ELR as soon as the ISR can commit alone.
+// A lower minimum empties the ELR as soon as the ISR can commit alone.
 func TestLowerMinISRClearsELR(t *testing.T) {
 	w, p := abc(t, 2)
 	require.NoError(t, w.alter(p, a, b))
@@ -187,7 +187,7 @@ func TestLowerMinISRClearsELR(t *testing.T) {
 	require.Equal(t, NoNode, w.at(p).Leader, "C is not electable")
 }
 
-// S6 and S9, metadata part: a restarted leader is not the process that was elected, so its requests are rejected.
+// A restarted leader is not the process that was elected, so its requests are rejected.
 func TestRestartedNodeLosesLeadership(t *testing.T) {
 	w, p := abc(t, 2)
 	zombie := w.proposal(p, a)

@@ -162,7 +162,7 @@ func must(t tb, ok bool, format string, args ...any) {
 	}
 }
 
-// checkInvariants holds what every command must leave true (replication: I1 and the shape of a record).
+// checkInvariants checks after a command that epochs only rise, that an epoch has one leader, and that records are well-formed.
 func checkInvariants(t tb, d Delta) {
 	for top := range d.New.Topics() {
 		for i, p := range top.Partitions {
@@ -180,7 +180,8 @@ func checkRecord(t tb, i *Image, p *Partition) {
 	byQuorum := p.Rule.ElectBy() == RuleQuorum
 	for _, id := range p.ISR {
 		observer := byQuorum && !p.votes(id)
-		must(t, p.IsReplica(id) && !observer && !slices.Contains(p.ELR, id), "member %d of the ISR is no replica, or in the ELR too: %+v", id, p)
+		must(t, p.IsReplica(id) && !observer && !slices.Contains(p.ELR, id), "member %d of the ISR is no replica, or in the ELR too: %+v",
+			id, p)
 		must(t, i.Broker(id).MayLead(), "member %d of the ISR is fenced: %+v", id, p)
 	}
 	for _, id := range p.ELR {

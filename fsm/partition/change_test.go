@@ -36,7 +36,9 @@ func TestQuorumRuleCommitsByMajority(t *testing.T) {
 	require.EqualValues(t, 3, o.HighWatermark(), "node 3 need not have it")
 }
 
-func TestOlderEpochsCommitOnlyWithMarker(t *testing.T) { // S2, mutants noBarrier and noMarker
+// As in figure 8 of the Raft paper, a record of an older epoch can still be replaced although a majority has it.
+// Detects the mutants noBarrier and noMarker.
+func TestOlderEpochsCommitOnlyWithMarker(t *testing.T) {
 	log := newMemLog(3, 3)
 	afterUnsafeElection := quorum3()
 	afterUnsafeElection.LossEpoch = 4
@@ -79,7 +81,9 @@ func TestRejectsProduceWithoutLiveMajority(t *testing.T) {
 	require.NoError(t, o.MayAppend(1, o.b, o.now))
 }
 
-func TestRuleChangeIsProvenAboveItsMarker(t *testing.T) { // S26, S27, mutants ruleEarly, proofByHW, ruleNoMarker
+// A change of the commit rule finishes only once the replicas' positions in this epoch satisfy the new rule.
+// Detects the mutants ruleEarly, proofByHW, ruleNoMarker.
+func TestRuleChangeIsProvenAboveItsMarker(t *testing.T) {
 	rec := record3(1, 2)
 	o := lead(t, newMemLog(), rec)
 	o.write(3)
@@ -137,7 +141,9 @@ func TestChangeAfterAbortedOneHasItsOwnPoint(t *testing.T) {
 	require.Nil(t, e.Finish, "the first change's point proves nothing of the second")
 }
 
-func TestDurabilityChangeIsProvenByFlushedPositions(t *testing.T) { // S48, mutant durEarly
+// A change from memory to disk counts no position before its fsync.
+// Detects the mutant durEarly.
+func TestDurabilityChangeIsProvenByFlushedPositions(t *testing.T) {
 	rec := record3(1, 2, 3)
 	rec.Durability, rec.BeginPE = metadata.DurabilityMemoryToDisk, rec.PartitionEpoch
 	log := newMemLog(4, 4)
@@ -188,7 +194,9 @@ func TestDurabilityChangeNeedsLeaderFlush(t *testing.T) {
 	require.NotNil(t, o.OnFlush(o.b, o.log, o.now).Finish)
 }
 
-func TestReassignmentNeedsBothMajorities(t *testing.T) { // S24, S25, S46, mutants finalEarly, noJoint
+// In the joint phase, commits need a majority of the old and of the new replicas. Only the new replicas' own positions end it.
+// Detects the mutants finalEarly, noJoint.
+func TestReassignmentNeedsBothMajorities(t *testing.T) {
 	rec := quorum3()
 	o := lead(t, newMemLog(), rec)
 	o.write(2)
@@ -253,7 +261,8 @@ func TestIgnoresAckAboveFetchOffset(t *testing.T) {
 	require.EqualValues(t, 5, o.HighWatermark())
 }
 
-func TestRejoinedReplicaStartsFromNothing(t *testing.T) { // S49
+// A replica is reassigned away and back. Its position from the first membership no longer counts.
+func TestRejoinedReplicaStartsFromNothing(t *testing.T) {
 	rec := quorum3()
 	o := lead(t, newMemLog(), rec)
 	o.write(2)

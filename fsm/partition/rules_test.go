@@ -111,7 +111,8 @@ func TestProposedISRMemberCountsAtOnce(t *testing.T) {
 	require.EqualValues(t, 4, o.HighWatermark())
 }
 
-func TestISRShrinkCountsOnlyOnceRecorded(t *testing.T) { // S15
+// The leader keeps waiting for a replica that it has proposed to remove, until the metadata shows the smaller ISR.
+func TestISRShrinkCountsOnlyOnceRecorded(t *testing.T) {
 	o := lead(t, newMemLog(), record3(1, 2, 3))
 	o.write(2)
 	o.fetch(2, 12, 2)
@@ -146,7 +147,8 @@ func TestFullFollowerLeavesISRAtOnce(t *testing.T) {
 	require.NotNil(t, e.Propose, "it returns once it has space")
 }
 
-func TestOnlyRecordsSettleProposals(t *testing.T) { // S47
+// An ISR proposal may be sent twice, so a rejection of one copy does not show that the other has failed.
+func TestOnlyRecordsSettleProposals(t *testing.T) {
 	o := lead(t, newMemLog(), record3(1, 2))
 	o.write(1)
 	o.fetch(2, 12, 1)
@@ -169,10 +171,12 @@ func TestOnlyRecordsSettleProposals(t *testing.T) { // S47
 	require.EqualValues(t, 2, o.HighWatermark())
 }
 
-func TestIgnoresFetchOfAnotherEpoch(t *testing.T) { // S8
+// A follower may have truncated its log since it sent a fetch in another leader epoch.
+func TestIgnoresFetchOfAnotherEpoch(t *testing.T) {
 	o := lead(t, newMemLog(1, 1, 4), record3(1, 2, 3))
 	for _, epoch := range []int32{4, 6} {
-		v, _ := o.OnFetch(Fetch{Replica: 2, BrokerEpoch: 12, LeaderEpoch: epoch, Offset: 3, LastFetchedEpoch: 4, AckOffset: 3}, o.b, o.log, o.now)
+		v, _ := o.OnFetch(Fetch{Replica: 2, BrokerEpoch: 12, LeaderEpoch: epoch, Offset: 3, LastFetchedEpoch: 4, AckOffset: 3}, o.b, o.log,
+			o.now)
 		require.Error(t, v.Err)
 		require.EqualValues(t, -1, o.Replicas(o.log, o.now)[1].Position)
 	}
@@ -254,7 +258,8 @@ func (o *testLeader) left() {
 	o.carry(o.OnView(out, o.b, o.log, o.now))
 }
 
-func TestNobodyJoinsISRBelowEpochStart(t *testing.T) { // S19, KAFKA-7128: its high watermark is stale
+// A new leader's high watermark may be stale, so reaching it is not enough to join the ISR (KAFKA-7128).
+func TestNobodyJoinsISRBelowEpochStart(t *testing.T) {
 	log := newMemLog(4, 4, 4, 4)
 	log.hw = 1
 	o := lead(t, log, record3(1, 2, 3))
@@ -276,7 +281,8 @@ func TestNobodyJoinsISRBelowHighWatermark(t *testing.T) {
 	require.NotNil(t, e.Propose)
 }
 
-func TestUnregisteredProcessDoesNotJoinISR(t *testing.T) { // S17, S18
+// A follower may restart with an empty disk between its fetch and the ISR proposal, so its broker epoch must match (KIP-903).
+func TestUnregisteredProcessDoesNotJoinISR(t *testing.T) {
 	o := lead(t, newMemLog(), record3(1, 2))
 	_, e := o.fetch(3, 14, 0)
 	require.Nil(t, e.Propose, "the registered process is another one")
@@ -298,7 +304,8 @@ func TestLaggingFollowerDoesNotJoinISRAtFrozenHighWatermark(t *testing.T) { // K
 	require.NotNil(t, e.Propose)
 }
 
-func TestLaggingReplicaLeavesISROnce(t *testing.T) { // S37
+// A follower's lag counts from the append that it misses, so an idle partition does not shrink its ISR.
+func TestLaggingReplicaLeavesISROnce(t *testing.T) {
 	o := lead(t, newMemLog(), record3(1, 2, 3))
 	o.write(1)
 	o.fetch(2, 12, 1)
@@ -448,7 +455,8 @@ func TestDiskTopicCountsFlushedPositions(t *testing.T) {
 	require.EqualValues(t, 2, o.HighWatermark())
 }
 
-func TestQuorumRuleCommitsOnlyWithRecordOfPresentEpoch(t *testing.T) { // fig. 8
+// This is figure 8 of the Raft paper: a majority alone does not commit a record of an older epoch.
+func TestQuorumRuleCommitsOnlyWithRecordOfPresentEpoch(t *testing.T) {
 	rec := record3(1)
 	rec.Rule = metadata.RuleQuorum
 	o := lead(t, newMemLog(3, 3), rec)
@@ -515,7 +523,7 @@ func TestDecidesOnFetchResponses(t *testing.T) {
 		"an older epoch's answer":   {ask, FollowerResponse{LeaderEpoch: 4}},
 		"a newer epoch's answer":    {ask, FollowerResponse{LeaderEpoch: 6}},
 		"the log has moved on":      {FollowerRequest{5, 3}, ok},
-		"late divergence (S10)":     {FollowerRequest{5, 3}, FollowerResponse{LeaderEpoch: 5, Diverging: true, At: EpochEnd{1, 2}}},
+		"late divergence":           {FollowerRequest{5, 3}, FollowerResponse{LeaderEpoch: 5, Diverging: true, At: EpochEnd{1, 2}}},
 		"reset of another position": {FollowerRequest{5, 3}, FollowerResponse{LeaderEpoch: 5, Reset: true, LogStart: 9}},
 	} {
 		require.Equal(t, ActDrop, Judge(r, c.asked, c.a, log).Action, name)
@@ -528,11 +536,12 @@ func TestDecidesOnFetchResponses(t *testing.T) {
 	require.Equal(t, ActQuarantine, div(1, 0).Action, "below the high watermark")
 	require.Equal(t, ActQuarantine, div(3, 4).Action, "the leader claims that the logs part where ours ends")
 	reset := FollowerResponse{LeaderEpoch: 5, Reset: true, LogStart: 7, LogStartEpoch: 3}
-	require.Equal(t, Decision{Action: ActReset, To: 7, ToEpoch: 3}, Judge(r, ask, reset, log)) // S41
+	require.Equal(t, Decision{Action: ActReset, To: 7, ToEpoch: 3}, Judge(r, ask, reset, log))
 	require.Equal(t, ActQuarantine, Judge(r, ask, FollowerResponse{LeaderEpoch: 5, Reset: true, LogStart: 2}, log).Action)
 }
 
-func TestUnsafeElectionAllowsTruncationBelowHighWatermark(t *testing.T) { // S22
+// After a power loss on all nodes, the elected log may end below a follower's high watermark.
+func TestUnsafeElectionAllowsTruncationBelowHighWatermark(t *testing.T) {
 	r := record3(1, 2)
 	r.Leader, r.LossEpoch = 2, 5
 	log := newMemLog(1, 1, 3, 3)
@@ -571,7 +580,8 @@ func TestFollowerHighWatermarkNeverFalls(t *testing.T) {
 	}
 }
 
-func TestPlaceAtTheLogStart(t *testing.T) { // S41, S50
+// The leader's log start offset has passed the follower's log end, or equals it.
+func TestPlaceAtTheLogStart(t *testing.T) {
 	log := newMemLog(1, 1, 3, 3)
 	log.raise(3)
 	for _, c := range []struct {

@@ -218,11 +218,11 @@ func (s *sim) view(n *simNode) {
 	}
 }
 
-// complete is I3: the node that is elected has everything committed.
+// complete checks leader completeness: the node that is elected has everything committed.
 func (s *sim) complete(n *simNode) {
 	for o := n.log.start; o < int64(len(s.ghost)); o++ {
 		if o >= n.log.EndOffset() || n.log.recs[o-n.log.start] != s.ghost[o] {
-			s.fail("I3: node %d leads epoch %d without the committed record at %d (end %d, committed %d)",
+			s.fail("leader completeness: node %d leads epoch %d without the committed record at %d (end %d, committed %d)",
 				n.id, n.rec.LeaderEpoch, o, n.log.EndOffset(), len(s.ghost))
 		}
 	}
@@ -242,7 +242,7 @@ func (s *sim) carry(n *simNode, e Effects) {
 		}
 		i := slices.IndexFunc(s.ghost, func(r rec) bool { return r.name == name })
 		if i < 0 {
-			s.fail("I11: node %d acknowledged record %d, which is not committed", n.id, name)
+			s.fail("acknowledged is committed: node %d acknowledged record %d, which is not committed", n.id, name)
 		}
 		s.acks = append(s.acks, simAck{int64(i), name})
 		s.stats["acks"]++
@@ -256,20 +256,21 @@ func (s *sim) carry(n *simNode, e Effects) {
 	}
 }
 
-// setHW checks I2, I6 and I7 for the node that moves its high watermark.
+// setHW moves a node's high watermark. It checks that it only rises, stays within the log, and covers only committed records.
 func (s *sim) setHW(n *simNode, hw int64, leader bool) {
 	if hw < n.log.hw || hw > n.log.EndOffset() || hw < n.log.start {
-		s.fail("I6: node %d moves its high watermark from %d to %d, log %d to %d", n.id, n.log.hw, hw, n.log.start, n.log.EndOffset())
+		s.fail("high watermark bounds: node %d moves its high watermark from %d to %d, log %d to %d",
+			n.id, n.log.hw, hw, n.log.start, n.log.EndOffset())
 	}
 	for o := max(n.log.hw, n.log.start); o < hw; o++ {
 		r := n.log.recs[o-n.log.start]
 		switch {
 		case o < int64(len(s.ghost)) && s.ghost[o] != r:
-			s.fail("I2: node %d takes %v at %d for committed, %v is", n.id, r, o, s.ghost[o])
+			s.fail("committed prefix: node %d takes %v at %d for committed, %v is", n.id, r, o, s.ghost[o])
 		case o == int64(len(s.ghost)) && leader:
 			s.ghost = append(s.ghost, r)
 		case o >= int64(len(s.ghost)):
-			s.fail("I2: node %d, leader %v, takes %d for committed, the committed log ends at %d", n.id, leader, o, len(s.ghost))
+			s.fail("committed prefix: node %d, leader %v, takes %d for committed, the committed log ends at %d", n.id, leader, o, len(s.ghost))
 		}
 	}
 	n.log.hw = hw
@@ -372,13 +373,13 @@ func (s *sim) onAnswer(n *simNode, m simMsg) {
 		s.fail("node %d is quarantined: %s", n.id, j.Reason)
 	case ActReset:
 		if n.log.hw > j.To && !j.Unsafe {
-			s.fail("I7: node %d resets to %d below its high watermark %d", n.id, j.To, n.log.hw)
+			s.fail("no truncation of committed records: node %d resets to %d below its high watermark %d", n.id, j.To, n.log.hw)
 		}
 		n.log.reset(j.To, j.ToEpoch)
 		s.stats["reset"]++
 	case ActTruncate:
 		if j.To < n.log.hw {
-			s.fail("I7: node %d cuts to %d below its high watermark %d", n.id, j.To, n.log.hw)
+			s.fail("no truncation of committed records: node %d cuts to %d below its high watermark %d", n.id, j.To, n.log.hw)
 		}
 		n.log.cut(j.To)
 		s.note("node %d cuts to %d", n.id, j.To)
@@ -431,10 +432,11 @@ func (s *sim) control() {
 // check holds what is true between any two steps.
 func (s *sim) check() {
 	p := s.head()
-	for _, id := range slices.Concat(p.ISR, p.ELR) { // I8
+	for _, id := range slices.Concat(p.ISR, p.ELR) { // every electable replica has all committed records
 		n := s.nodes[id]
 		if n.up && n.be == s.st.Image().BrokerEpoch(id) && n.log.EndOffset() < int64(len(s.ghost)) {
-			s.fail("I8: node %d is in ISR %v or ELR %v with end %d, committed are %d", id, p.ISR, p.ELR, n.log.EndOffset(), len(s.ghost))
+			s.fail("electable replicas: node %d is in ISR %v or ELR %v with end %d, committed are %d",
+				id, p.ISR, p.ELR, n.log.EndOffset(), len(s.ghost))
 		}
 	}
 	if p.Leader == metadata.NoNode {
@@ -448,9 +450,9 @@ func (s *sim) check() {
 		return // nothing commits
 	}
 	maximal := slices.Concat(append([][]int32{n.rec.ISR}, n.leader.proposals...)...)
-	for _, id := range slices.Concat(p.ISR, p.ELR) { // I9
+	for _, id := range slices.Concat(p.ISR, p.ELR) { // the leader waits for every electable replica
 		if !slices.Contains(maximal, id) {
-			s.fail("I9: node %d may be elected, but leader %d counts only %v", id, n.id, maximal)
+			s.fail("maximal ISR: node %d may be elected, but leader %d counts only %v", id, n.id, maximal)
 		}
 	}
 }
@@ -570,7 +572,7 @@ func (s *sim) healed() bool {
 		}
 		for o := max(n.log.start, l.start); o < l.EndOffset(); o++ {
 			if n.log.recs[o-n.log.start] != l.recs[o-l.start] {
-				s.fail("I4: node %d has %v at %d, the leader %v", n.id, n.log.recs[o-n.log.start], o, l.recs[o-l.start])
+				s.fail("log matching: node %d has %v at %d, the leader %v", n.id, n.log.recs[o-n.log.start], o, l.recs[o-l.start])
 			}
 		}
 	}

@@ -47,7 +47,8 @@ func common(a, b *memLog) int64 {
 	return o
 }
 
-func TestTruncatesAcrossUnevenEpochs(t *testing.T) { // S11
+// The leader lacks the follower's last epoch, so finding the divergence takes more than one round (KIP-279).
+func TestTruncatesAcrossUnevenEpochs(t *testing.T) {
 	shapes := [][]int32{{1, 1, 3}, {1, 2, 2}, {1, 1, 1}, {1, 2, 4}, {1}, {}}
 	for _, a := range shapes {
 		for _, b := range shapes {

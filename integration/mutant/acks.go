@@ -2,8 +2,8 @@ package mutant
 
 const promise = "fsm/promise"
 
-// Acks is Cordwood with one part of the rule for acknowledgements dropped, or with a wrong statement about it. Scenarios S230 and S231,
-// or the simulation's check of fsm/promise, find each.
+// Acks is Cordwood with one part of the rule for acknowledgements dropped, or with a wrong statement about it. The simulation's
+// scenarios of acks and min.acks (scenario_acks_test.go), or its check of fsm/promise, find each.
 var Acks = []Mutant{
 	{"allIgnoresCount", "acks=all does not wait for a numeric min.acks", []Edit{
 		{replica, `requested.Commit && a.exemptsAcksAll.Load()`, `requested.Commit`},

@@ -2,7 +2,8 @@ package mutant
 
 const clock = "fsm/clock"
 
-// Clocks is Cordwood with one rule of the checked clock dropped. The scenarios S95 find each.
+// Clocks is Cordwood with one rule of the checked clock dropped. The simulation's scenarios of wrong clocks (scenario_clock_test.go) find
+// each.
 var Clocks = []Mutant{
 	{"clockUnbounded", "a node deletes by its own clock although the majority's is earlier", []Edit{
 		{clock, `v.reached = origins[quorum-1]`, `v.reached = origins[0]`},

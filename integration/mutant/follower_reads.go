@@ -1,6 +1,7 @@
 package mutant
 
-// FollowerReads is Cordwood with one check of follower reads (KIP-392) dropped. Scenarios S40c to S40o find each.
+// FollowerReads is Cordwood with one check of follower reads (KIP-392) dropped. The simulation's scenarios of follower reads
+// (scenario_follower_reads_test.go) find each.
 var FollowerReads = []Mutant{
 	{"readToLogEnd", "a follower serves records above its high watermark", []Edit{
 		{replica, `hw := p.log.HighWatermark() *a = partition.FetchPartitionResult{`,

@@ -1,6 +1,7 @@
 package mutant
 
-// Reachability is Cordwood with one decision about partly reachable nodes dropped. Scenarios S150 to S159 find each.
+// Reachability is Cordwood with one decision about partly reachable nodes dropped. The simulation's scenarios of blocked ports
+// (scenario_reachability_test.go, scenario_step_down_test.go) find each.
 var Reachability = []Mutant{
 	{"keepUnreachable", "a leader that its followers cannot reach is never replaced", []Edit{
 		{control, `l.replaceUnreachable(p) continue`, `continue`},

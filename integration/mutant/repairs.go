@@ -1,6 +1,7 @@
 package mutant
 
-// Repairs is Cordwood with one check of the repair of damaged ranges dropped. Scenarios S33 to S33j find each.
+// Repairs is Cordwood with one check of the repair of damaged ranges dropped. The simulation's scenarios of bit rot
+// (scenario_disks_test.go, scenario_repair_test.go) find each.
 var Repairs = []Mutant{
 	{"readUnverified", "a read returns batches without verifying them", []Edit{
 		{logstore, `!missing && l.isFresh(q.offset)`, `!missing`},

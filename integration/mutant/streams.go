@@ -1,6 +1,7 @@
 package mutant
 
-// Streams is Cordwood with one rule of streaming replication dropped. Scenarios S170 to S178 find each.
+// Streams is Cordwood with one rule of streaming replication dropped. The simulation's scenarios of distant followers
+// (scenario_streams_test.go) find each.
 var Streams = []Mutant{
 	{"streamSentCounts", "a stream's send offset counts as the follower's position", []Edit{
 		{replica, `err = p.Follow(l, fp, now)`, `
