@@ -71,6 +71,14 @@ func TestDocsNameOnlyWhatExists(t *testing.T) {
 	}
 }
 
+// TestGuaranteesStayShort keeps the page readable in one sitting. Protocol detail belongs in docs/reference.
+func TestGuaranteesStayShort(t *testing.T) {
+	const maxWords = 2500
+	text, err := os.ReadFile("../docs/guarantees.md")
+	require.NoError(t, err)
+	require.LessOrEqual(t, len(strings.Fields(string(text))), maxWords, "words in docs/guarantees.md")
+}
+
 // declaresMember reports whether code declares a struct or interface type, and a method of it or a field with the given name.
 func declaresMember(code, typ, name string) bool {
 	return hasLine(code, typ, `^(?:type |\t)`+typ+` (?:struct|interface)`) &&
