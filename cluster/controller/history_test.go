@@ -182,3 +182,12 @@ func FuzzHistory(f *testing.F) {
 		require.Equal(t, h, again)
 	})
 }
+
+func TestEachLeaderOfATermIsComparedForAFork(t *testing.T) {
+	last := comparedLeader{id: "a", term: 7}
+	require.True(t, last.stillLeads("a", 7))
+	require.False(t, last.stillLeads("b", 7), "the other history has its own leader in this term")
+	require.False(t, last.stillLeads("a", 8))
+	require.False(t, last.stillLeads("", 7))
+	require.False(t, last.stillLeads("a", 7), "the leader was away, and may have been rolled back")
+}

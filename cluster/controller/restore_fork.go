@@ -131,17 +131,29 @@ func (c *Controller) HistoryLost(ctx context.Context) bool {
 	return rejoin.HistoryLost(voters, reportsOf(forked))
 }
 
+// comparedLeader is the raft leader whose history has matched this node's. The term alone does not identify it, because each side of a
+// fork can elect its own leader in the same term.
+type comparedLeader struct {
+	id   raft.ServerID
+	term uint64
+}
+
+// stillLeads reports whether that leader has led without interruption. A node that comes back may have been rolled back meanwhile.
+func (c *comparedLeader) stillLeads(leader raft.ServerID, term uint64) bool {
+	if leader == "" {
+		*c = comparedLeader{}
+		return false
+	}
+	return leader == c.id && term == c.term
+}
+
 // watchFork compares histories while this node has no leader, and once with each leader that it follows.
 func (c *Controller) watchFork() {
-	var comparedTerm uint64
-	var comparedLeader raft.ServerID // a fork can use one term for another leader
+	var last comparedLeader
 	for loop.Sleep(c.ctx, forkPollInterval) {
 		term := c.node.raft.CurrentTerm()
 		_, leader := c.node.raft.LeaderWithID()
-		if leader == "" {
-			comparedTerm = 0
-		}
-		compared := leader == c.node.id || leader != "" && leader == comparedLeader && term == comparedTerm
+		compared := last.stillLeads(leader, term) || leader == c.node.id
 		servers, _, err := c.node.servers()
 		if compared || err != nil || len(servers) == 0 {
 			continue
@@ -156,7 +168,7 @@ func (c *Controller) watchFork() {
 			c.node.stream.dropInbound()
 		}
 		if i := slices.IndexFunc(same, isLeader); i >= 0 && same[i].History.Reaches(term) {
-			comparedTerm, comparedLeader = term, leader
+			last = comparedLeader{id: leader, term: term}
 		}
 	}
 }
