@@ -37,7 +37,9 @@ endif
 # Most tests wait for timers, so more of them run at once than there are cores. Vet is left to make lint.
 TAGGED   = go test -tags "hashicorpmetrics integration" -vet=off -count 1 -timeout 90m
 E2E      = -v -target $@ -parallel $(AT_ONCE) -rounds $(ROUNDS) -seed $(SEED)
-LOOP     = $(TAGGED) ./integration/loops $(E2E)
+# With -o, the go command links the test binary only if the one that it finds there is out of date.
+LOOP_TEST = .cache/loops.test
+LOOP     = $(TAGGED) -o $(LOOP_TEST) ./integration/loops $(E2E)
 PARALLEL = -p 4 -parallel 8
 SEQUENTIAL = configs|fsm/.*|integration|integration/sim|integration/mutant|logstore/record|transport/dialect
 export COMPOSE ?= $(if $(shell command -v docker-compose),docker-compose,docker compose)
@@ -346,8 +348,12 @@ wal-crashes: ## crash at every disk call of 100 random histories with a write-ah
 	go test ./logstore -run TestWAL_NoCrash -count 1 -timeout 1h -wal-seeds 100 -wal-from $(FROM)
 
 .PHONY: wal-mutants
-wal-mutants: ## drop each rule of the write-ahead log in turn; the tests of logstore must notice
-	go test ./integration/mutant -run TestFindsEveryWALMutant -count 1 -v -timeout 1h -wal
+wal-mutants: ## drop each rule of the write-ahead log in turn; the tests of logstore must notice (SAMPLE=n FROM=seed)
+	go test ./integration/mutant -run TestFindsEveryWALMutant -count 1 -v -timeout 1h -wal -sample $(SAMPLE) -from $(FROM)
+
+.PHONY: rollback-mutants
+rollback-mutants: ## drop each rule about rollbacks that the simulation does not reach; the unit tests must notice
+	go test ./integration/mutant -run TestFindsEveryRollbackMutant -count 1 -v -timeout 1h -rollbacks
 
 .PHONY: torture-long
 torture-long: build ## torture for an hour and write torture.html
@@ -380,6 +386,12 @@ torture-registry: build ## register schemas on all nodes under kills, partitions
 torture-librdkafka: ## torture with franz-go and librdkafka clients (needs a C compiler)
 	CGO_ENABLED=1 go build -tags "hashicorpmetrics librdkafka" -buildvcs=false -ldflags "$(LDFLAGS)" -o .cache/cordwood-librdkafka ./cmd/cordwood
 	.cache/cordwood-librdkafka torture --client both --faults kill --duration 60s $(TORTURE)
+
+.PHONY: torture-race
+# The binary has a name of its own, so that other suites can use bin/cordwood meanwhile.
+torture-race: ## torture nodes that run under the race detector for five minutes (needs a C compiler)
+	CGO_ENABLED=1 go build -race -buildvcs=false -ldflags "$(LDFLAGS)" -o .cache/cordwood-race ./cmd/cordwood
+	GORACE=atexit_sleep_ms=0 .cache/cordwood-race torture -q --duration 5m --period 20s --transactions --tiered --share-group $(TORTURE)
 
 .PHONY: torture-kafka
 torture-kafka: build ## torture a real Kafka, then Cordwood: two reports to compare (needs Java and Maven)
@@ -486,8 +498,16 @@ kafka-stop: ## stop it
 ##@ Release
 
 .PHONY: release-check
-release-check: ## run every suite that .ci/run omits or samples; takes hours, and resumes at the same commit (ONLY=regexp)
-	tools/release-check.sh '$(value ONLY)'
+release-check: ## run the suites that .ci/run omits or samples; takes up to two hours, and resumes at the same commit (ONLY=regexp)
+	tools/suites.sh $@ '$(value ONLY)'
+
+.PHONY: nightly
+nightly: ## run the benchmarks, soak tests, fuzz functions and mutant tables; takes hours, and resumes at the same commit (ONLY=regexp)
+	tools/suites.sh $@ '$(value ONLY)'
+
+.PHONY: build-suites
+build-suites: build ## compile what most suites of release-check and nightly share
+	$(TAGGED) -c -o $(LOOP_TEST) ./integration/loops
 
 .PHONY: vuln
 vuln: ## look for known vulnerabilities that the binary can reach

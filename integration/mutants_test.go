@@ -27,9 +27,7 @@ import (
 func TestMutantsMatchTheSource(t *testing.T) {
 	checker := newTypeChecker(t)
 	names := map[string]bool{}
-	all := slices.Concat(mutant.Checks, mutant.Compaction, mutant.Groups, mutant.Transactions, mutant.FollowerReads, mutant.Imports,
-		mutant.Placement, mutant.Clocks, mutant.Reachability, mutant.Streams, mutant.Tiering, mutant.Shares, mutant.WAL, mutant.Faults)
-	for _, m := range all {
+	for _, m := range mutant.All() {
 		require.False(t, names[m.Name], "two rows of integration/mutant/table.go are named %s", m.Name)
 		names[m.Name] = true
 		changed, err := m.Apply("..")

@@ -77,15 +77,16 @@ func TestEveryIntegrationTestIsRunByAMakeTarget(t *testing.T) {
 	}
 }
 
-func TestCIOrTheReleaseCheckRunsEveryTest(t *testing.T) {
-	whole := targetsRunWhole(t, "../.ci/run", "../tools/release-suites.txt")
+func TestCIOrTheReleaseCheckOrNightlyRunsEveryTest(t *testing.T) {
+	whole := targetsRunWhole(t, "../.ci/run", "../tools/suites.txt")
 	// These run the tests without the build tag, those that wait for a flag, and those of other modules.
-	require.Subset(t, whole, []string{"test", "race", "fuzz", "sim-mutants", "torture-page", "check-clients", "examples"})
+	require.Subset(t, whole, []string{"test", "race", "fuzz", "sim-mutants", "wal-mutants", "rollback-mutants", "torture-page",
+		"check-clients", "examples"})
 	runs := slices.DeleteFunc(testRuns(t), func(run testRun) bool { return !slices.Contains(whole, run.target) })
 	for _, test := range declaredTests(t) {
 		reached := slices.ContainsFunc(runs, func(run testRun) bool { return run.runs(run.pattern, test) })
 		if test.tagged && test.dir != examplesDir && !reached {
-			t.Errorf("%s: nothing runs %s: add its make target to tools/release-suites.txt", test.dir, test.name)
+			t.Errorf("%s: nothing runs %s: add its make target to tools/suites.txt", test.dir, test.name)
 		}
 	}
 }
@@ -105,7 +106,7 @@ func targetsRunWhole(t *testing.T, files ...string) (targets []string) {
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)
 		for _, call := range makeCall.FindAllStringSubmatch(string(text), -1) {
-			if !sampling.MatchString(call[2]) {
+			if !sampling.MatchString(call[2]) && !onRequest.MatchString(call[0]) {
 				targets = append(targets, strings.Fields(call[1])...)
 			}
 		}
@@ -116,6 +117,7 @@ func targetsRunWhole(t *testing.T, files ...string) (targets []string) {
 var (
 	makeCall     = regexp.MustCompile(`(?m)^[^#\n]*\bmake((?: [a-z][a-z0-9-]*)+)(.*)`)
 	sampling     = regexp.MustCompile(`\b(SAMPLE|HALF|CASES|EXAMPLES|MUTANTS|FUZZERS)=`)
+	onRequest    = regexp.MustCompile(`^[\w-]+ +\| ci +\|`) // a row of tools/suites.txt that neither check runs
 	makeVariable = regexp.MustCompile(`(?m)^([A-Z0-9]+) *= *(.*)$`)
 	makeRule     = regexp.MustCompile(`^([a-z][a-z0-9%-]*):`)
 	goTest       = regexp.MustCompile(`^\tgo test .*?\./(integration[\w/]*)`)

@@ -6,9 +6,7 @@ set -euo pipefail
 cd "$(dirname "$0")/.."
 seed=$1
 
-pick() { # count: prints that many of the lines of standard input
-  while read -r line; do echo "$(sha256sum <<<"$seed $line") $line"; done | sort | awk -v count="$1" 'NR <= count { print $NF }'
-}
+pick() { tools/pick.sh "$seed" "$1"; } # count
 
 # These need neither an external program nor an idle machine.
 opt_in_tests() {

@@ -4,6 +4,7 @@ import (
 	"encoding/json"
 	"errors"
 	"fmt"
+	"math/rand/v2"
 	"os"
 	"path/filepath"
 	"slices"
@@ -26,16 +27,30 @@ type Edit struct {
 	New string
 }
 
-// Find returns the mutant of that name, from Checks or Faults.
+// All returns the mutants of all tables.
+func All() []Mutant {
+	return slices.Concat(Checks, Compaction, Groups, Transactions, FollowerReads, Imports, Placement, Clocks, Reachability, Streams,
+		Tiering, Shares, Repairs, Acks, WAL, Rollbacks, RollbacksInUnitTests, Faults)
+}
+
+// Find returns the mutant of that name.
 func Find(name string) (Mutant, error) {
-	all := slices.Concat(Checks, Compaction, Groups, Transactions, FollowerReads, Imports, Placement, Clocks, Reachability, Streams,
-		Tiering, Shares, Repairs, Acks, WAL, Rollbacks, Faults)
-	for _, m := range all {
+	for _, m := range All() {
 		if m.Name == name {
 			return m, nil
 		}
 	}
 	return Mutant{}, fmt.Errorf("no mutant %q in integration/mutant/table.go", name)
+}
+
+// Sample returns count of the mutants, chosen by a seed, or all of them if count is 0.
+func Sample(mutants []Mutant, count int, seed uint64) []Mutant {
+	if count == 0 {
+		return mutants
+	}
+	shuffled := slices.Clone(mutants)
+	rand.New(rand.NewPCG(seed, 0)).Shuffle(len(shuffled), func(i, j int) { shuffled[i], shuffled[j] = shuffled[j], shuffled[i] })
+	return shuffled[:min(count, len(shuffled))]
 }
 
 // Apply returns the files that the mutant changes or adds, by path from root, the root of the module. It writes nothing.

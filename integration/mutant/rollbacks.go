@@ -65,3 +65,23 @@ var Rollbacks = []Mutant{
 		{metadata, `if e.missedEarlierLoss(winner) {`, `if false {`},
 	}},
 }
+
+// RollbacksInUnitTests is Cordwood with one rule about lost histories dropped that the simulation does not reach. The unit tests of the
+// edited package find each (make rollback-mutants).
+var RollbacksInUnitTests = []Mutant{
+	{"forkSameTerm", "a node does not compare histories with a second leader of the same term", []Edit{
+		{"cluster/controller", `return leader == c.id && term == c.term`, `return term == c.term`},
+	}},
+	{"forkFileOutdated", "a fork file stays in force although an earlier release has appended to the log", []Edit{
+		{logstore, `if f.end > stored.End {`, `if false {`},
+	}},
+	{"forkTailUnmarked", "an elected log of the lost history commits its tail without an epoch marker", []Edit{
+		{partition, `NeedsMarker(rec, f) || fork != nil && hasTail(rec, f)`, `NeedsMarker(rec, f)`},
+	}},
+	{"forkShareDisputed", "a share group takes a disputed epoch for proof of a common prefix", []Edit{
+		{"fsm/share", `CommonPrefix(WithoutDisputed(log.EpochEnd, leader.Disputed, stored), stored)`, `CommonPrefix(log.EpochEnd, stored)`},
+	}},
+	{"lossHiddenByRestart", "after a restart, health reports the offset of a later election instead of a lower, earlier one", []Edit{
+		{"cluster/broker/internal/history", `earlier.at.IsZero() || loss.at`, `loss.at`},
+	}},
+}

@@ -9,7 +9,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-var huntWAL = flag.Bool("wal", false, "build logstore with each mutant of the write-ahead log, and run its tests")
+var (
+	huntWAL    = flag.Bool("wal", false, "build logstore with each mutant of the write-ahead log, and run its tests")
+	sampleSize = flag.Int("sample", 0, "look for only this many mutants, chosen by -from")
+	sampleSeed = flag.Uint64("from", 0, "the seed of -sample")
+)
 
 func TestFindsEveryWALMutant(t *testing.T) {
 	if !*huntWAL {
@@ -18,7 +22,7 @@ func TestFindsEveryWALMutant(t *testing.T) {
 	out, err := exec.CommandContext(t.Context(), "go", "test", "-vet=off", "cordwood/logstore", "-short", "-run", "^TestWAL").CombinedOutput()
 	require.NoError(t, err, "the tests fail without a mutant: %s", out)
 	failedTest := regexp.MustCompile(`--- FAIL: (TestWAL\w+)`)
-	for _, m := range WAL {
+	for _, m := range Sample(WAL, *sampleSize, *sampleSeed) {
 		t.Run(m.Name, func(t *testing.T) {
 			overlay, err := m.Overlay("../..", t.TempDir())
 			require.NoError(t, err)

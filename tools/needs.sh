@@ -1,0 +1,46 @@
+# shellcheck shell=bash
+# Sourced by suites.sh. Finds what a suite needs, or installs it: with apt-get, which needs root, or with micromamba into .cache.
+source tools/docker.sh
+export DEBIAN_FRONTEND=noninteractive
+programs=$PWD/.cache/programs
+
+provide() { has "$1" || { install "$1" && has "$1"; }; } # need
+
+has() { # need
+  case $1 in
+    root) [ "$(id -u)" = 0 ] ;;
+    venv) python3 -c 'import ensurepip, venv' ;;
+    docker) docker_engine ;;
+    kafka) has java && has mvn && integration/kafka/kafka.sh install ;;
+    node24) command -v npm && node -e 'process.exit(parseInt(process.versions.node) >= 24 ? 0 : 1)' ;;
+    *) command -v "$1" ;;
+  esac
+}
+
+debian() { has root && apt-get update -qq && apt-get install -y -qq "$1"; }
+
+conda() { # package program
+  PATH=$PATH:$programs/$1/bin
+  has "$2" || micromamba create -q -y -p "$programs/$1" -c conda-forge "$1"
+}
+
+install() { # need
+  case $1 in
+    kcat | chromium | npm) debian "$1" ;;
+    cc) debian build-essential ;;
+    nft) debian nftables ;;
+    ip) debian iproute2 ;;
+    venv) debian python3-venv ;;
+    java) debian default-jdk-headless ;;
+    mvn) debian maven ;;
+    kafka) install java && install mvn ;;
+    docker) debian docker.io ;;
+    etcd | prometheus) conda "$1" "$1" ;;
+    node24) PATH=$programs/nodejs/bin:$PATH && { has node24 || micromamba create -q -y -p "$programs/nodejs" -c conda-forge 'nodejs>=24'; } ;;
+    minio) conda minio-server "$1" ;;
+    weed) conda seaweedfs "$1" ;;
+    helm) conda kubernetes-helm "$1" ;;
+    kube-apiserver) conda kubernetes-server "$1" ;;
+    *) return 1 ;;
+  esac
+}

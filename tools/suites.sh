@@ -1,0 +1,146 @@
+#!/usr/bin/env bash
+# Runs the suites that suites.txt assigns to a check, several at once, and lists each as passed, failed or skipped. It exits with 0 only if
+# all passed. Results and logs are kept by commit in .cache/CHECK, so another run repeats only what has not passed.
+# usage: suites.sh release-check|nightly [REGEXP]
+# REGEXP selects suites by name. For the release check it selects among all suites, also those of other checks.
+set -euo pipefail
+cd "$(dirname "$0")/.."
+check=${1:?name the check: release-check or nightly}
+only=${2:-}
+unset ONLY MAKEFLAGS # the caller's variables must not change the suites
+git diff --quiet HEAD || { echo "results are kept by commit: commit or revert your changes first" >&2; exit 2; }
+results=.cache/$check/$(git rev-parse --short=12 HEAD)
+mkdir -p "$results"
+# The commands of the suites choose their samples by it, as .ci/run does.
+export seed=$((16#$(git rev-parse HEAD | cut -c1-12)))
+source tools/needs.sh
+
+# The CPU time that overlapping suites may expect together, in percent of one core. Tests have time limits, so two cores are not filled.
+capacity=170
+
+suites=() # the selected ones, in the order of the table
+declare -A cpu group needs command
+declare -A running=() # the process group of each running suite
+
+selects() { # name check-of-the-suite
+  if [ "$check" = release-check ] && [ -n "$only" ]; then
+    [[ $1 =~ $only ]]
+  else
+    [[ $2 = "$check" && $1 =~ ${only:-.} ]]
+  fi
+}
+
+read_table() {
+  local name its_check its_cpu its_group its_needs its_command
+  while IFS='|' read -r name its_check its_cpu its_group its_needs its_command; do
+    selects "$name" "$its_check" || continue
+    suites+=("$name")
+    cpu[$name]=$its_cpu
+    group[$name]=$its_group
+    needs[$name]=$its_needs
+    command[$name]=$its_command
+  done < <(sed -E '/^(#|$)/d; s/ *\| */|/g' tools/suites.txt)
+}
+
+passed() { grep -qs ^passed "$results/$1"; } # name
+
+# prepare provides the needs of a suite, or records that the suite is skipped.
+prepare() { # name
+  local log=$results/$1.log need
+  rm -f "$results/$1"
+  : >"$log"
+  for need in ${needs[$1]}; do
+    if ! provide "$need" </dev/null >>"$log" 2>&1; then
+      echo "skipped: needs $need, see $log" >"$results/$1"
+      return 1
+    fi
+  done
+}
+
+# may_start succeeds if a suite can run beside those that are running.
+may_start() { # name
+  local other total=${cpu[$1]}
+  for other in "${!running[@]}"; do
+    [[ ${cpu[$1]} != alone && ${cpu[$other]} != alone ]] || return 1
+    [[ -z ${group[$1]} || ${group[$1]} != "${group[$other]}" ]] || return 1
+    total=$((total + ${cpu[$other]}))
+  done
+  [ ${#running[@]} = 0 ] || [ "${cpu[$1]}" = 0 ] || [ "$total" -le "$capacity" ]
+}
+
+run_suite() { # name; prints the result
+  local log=$results/$1.log start=$SECONDS status=0 priority=0 TIMEFORMAT='%0U + %0S' user_and_system
+  [ "${cpu[$1]}" != 0 ] || priority=19
+  user_and_system=$({ time nice -n "$priority" bash -c "${command[$1]}" >"$log" 2>&1; } 2>&1) || status=$?
+  local took="$((SECONDS - start)) s, with $((user_and_system)) s of CPU time"
+  if [ "$status" != 0 ]; then
+    echo "failed after $took: see $log"
+  elif grep -q 'SKIPPED:' "$log"; then
+    echo "skipped in part:$(grep -m1 'SKIPPED:' "$log" | sed 's/.*SKIPPED://')"
+  else
+    echo "passed in $took"
+  fi
+}
+
+# start runs a suite in a process group of its own, so that it can be ended whole. At its end, it writes its name to the pipe.
+start() { # name
+  set -m
+  (
+    trap 'echo "$1" >&"$pipe"' EXIT
+    run_suite "$1" </dev/null >"$results/$1" {pipe}>&-
+  ) &
+  running[$1]=$!
+  set +m
+}
+
+await_one() {
+  local name
+  read -r -u "$pipe" name
+  wait "${running[$name]}" || true
+  unset "running[$name]"
+  printf '%3d min  %-22s%s\n' $((SECONDS / 60)) "$name" "$(cat "$results/$name")" >&2
+}
+
+# run_all starts every suite that may start, in the given order, and looks again whenever one has ended.
+run_all() { # name…
+  local pending=("$@") waiting name
+  while [ $((${#pending[@]} + ${#running[@]})) -gt 0 ]; do
+    waiting=()
+    for name in "${pending[@]}"; do
+      if may_start "$name"; then start "$name"; else waiting+=("$name"); fi
+    done
+    pending=("${waiting[@]}")
+    await_one
+  done
+}
+
+report() {
+  local name count=0
+  for name in "${suites[@]}"; do
+    printf '%-22s%s\n' "$name" "$(cat "$results/$name")"
+    if passed "$name"; then count=$((count + 1)); fi
+  done
+  echo "$count of ${#suites[@]} suites passed; this run took $((SECONDS / 60)) min"
+  [ "$count" = ${#suites[@]} ]
+}
+
+clean_up() {
+  for pid in "${running[@]}"; do
+    kill -- "-$pid" 2>/dev/null && wait "$pid" || true
+  done
+  stop_docker_engine
+}
+trap clean_up EXIT
+trap 'exit 130' INT TERM
+
+read_table
+[ ${#suites[@]} -gt 0 ] || { echo "no suite of $check in tools/suites.txt matches '$only'" >&2; exit 1; }
+runnable=()
+for name in "${suites[@]}"; do
+  if ! passed "$name" && prepare "$name"; then runnable+=("$name"); fi
+done
+# Every suite would otherwise compile the same packages at once.
+[ ${#runnable[@]} = 0 ] || make -s build-suites
+exec {pipe}<> <(:)
+run_all "${runnable[@]}"
+report
