@@ -4,6 +4,7 @@ import (
 	"os"
 	"os/exec"
 	"regexp"
+	"slices"
 	"strings"
 	"testing"
 
@@ -17,6 +18,12 @@ var (
 	repoPath   = regexp.MustCompile(`^(?:cluster|cmd|configs|docs|fsm|integration|logstore|transport)(?:/[\w.-]+)*/?$`)
 	member     = regexp.MustCompile(`^([A-Z]\w*)\.(\w+)$`) // Type.field or Type.method
 )
+
+// pagesOfCode describe this repository's Go code, so a Type.member in them must be declared here. Other pages also name those of clients.
+var pagesOfCode = []string{
+	"ARCHITECTURE.md", "docs/develop/changes.md", "docs/develop/correctness.md", "docs/develop/logging.md", "docs/develop/packages.md",
+	"docs/develop/paths.md",
+}
 
 // TestDocsNameOnlyWhatExists checks the names of paths, types, make targets and scenarios.
 // names_test.go checks the names of tests.
@@ -50,7 +57,7 @@ func TestDocsNameOnlyWhatExists(t *testing.T) {
 				if _, err := os.Stat("../" + name); err != nil {
 					t.Errorf("%s names the path %s, which does not exist", page, name)
 				}
-			case parts != nil && page == "ARCHITECTURE.md":
+			case parts != nil && slices.Contains(pagesOfCode, page):
 				if !declaresMember(code, parts[1], parts[2]) {
 					t.Errorf("%s names %s, which does not exist", page, name)
 				}

@@ -212,7 +212,7 @@ func TestPackagesImportOnlyWhatTheRulesAllow(t *testing.T) {
 		pkg := p.path()
 		i := slices.IndexFunc(rules, func(r rule) bool { return matches(r.pkg, pkg) })
 		if i < 0 {
-			t.Errorf("there is no rule for %s: add one here and describe the package in ARCHITECTURE.md", pkg)
+			t.Errorf("there is no rule for %s: add one here and describe the package in docs/develop/packages.md", pkg)
 			continue
 		}
 		used[permission{rules[i].pkg, ""}] = true
