@@ -106,6 +106,8 @@ lint: ## check formatting, vet, run the linters
 	go vet -tags "hashicorpmetrics integration" ./...
 	linter=$$(GOFLAGS= CGO_ENABLED= go tool -modfile=tools/go.mod -n golangci-lint) && \
 	  $$linter run ./... && $$linter run --enable-only errcheck --new-from-rev 02c3329 ./...
+	@# actionlint does not compile with the YAML library that tools/go.mod selects. Its optional linters are off, so that all machines agree.
+	GOFLAGS= go run github.com/rhysd/actionlint/cmd/actionlint@v1.7.12 -shellcheck= -pyflakes= .github/workflows/*.yml
 
 .PHONY: race
 # The detector makes tests ten times slower. With more packages at once, they would starve each other into timeouts.
