@@ -141,7 +141,7 @@ var Checks = []Mutant{
 		{partition, `rec.PartitionEpoch > l.rec.PartitionEpoch`, `true`},
 	}},
 	{"rejClears", "a refusal settles the leader's proposals, though another copy may still be accepted", []Edit{
-		{sim, `r, d := w.st.Apply(w.index, cmd)`, `r, d := w.st.Apply(w.index, cmd); w.refused(cmd, r)`},
+		{sim, `r, d := w.state.Apply(w.index, cmd)`, `r, d := w.state.Apply(w.index, cmd); w.refused(cmd, r)`},
 		{sim, ``, refusedInSim},
 		{partition, ``, `package partition
 
@@ -149,7 +149,7 @@ func (l *Leader) Refused(error) { l.proposals = nil }
 `},
 	}},
 	{"rejIneligible", "a refusal of a replica as ineligible settles the leader's proposals", []Edit{
-		{sim, `r, d := w.st.Apply(w.index, cmd)`, `r, d := w.st.Apply(w.index, cmd); w.refused(cmd, r)`},
+		{sim, `r, d := w.state.Apply(w.index, cmd)`, `r, d := w.state.Apply(w.index, cmd); w.refused(cmd, r)`},
 		{sim, ``, refusedInSim},
 		{partition, ``, `package partition
 
@@ -236,12 +236,12 @@ func (l *Leader) Refused(err error) {
 	}},
 	{"noRegBarrier", "a restarted node acts on metadata from before its registration", []Edit{
 		{replica, `|| image.Index() < uint64(reg.BrokerEpoch)`, ``},
-		{sim, `n.dir, n.m, n.applied, n.seen, n.lost = dir, m, len(w.images)-1,`, `
+		{sim, `n.dir, n.replicas, n.applied, n.observed, n.lostUnsynced = dir, m, len(w.images)-1,`, `
 			from := len(w.images) - 1
 			if n.applied > 0 {
 				from = n.applied
 			}
-			n.dir, n.m, n.applied, n.seen, n.lost = dir, m, from,`},
+			n.dir, n.replicas, n.applied, n.observed, n.lostUnsynced = dir, m, from,`},
 	}},
 
 	// Changes of the commit rule.

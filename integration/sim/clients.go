@@ -14,40 +14,40 @@ import (
 )
 
 // clients are the producers: plain ones, which send a batch once, and an idempotent one, which retries until the batch is
-// acknowledged. Each record has a unique number as its name.
+// acknowledged. Each record has a unique number, its record id, in its value.
 type clients struct {
-	names int
-	open  []*sent
-	idem  idempotent
+	lastRecordID int
+	open         []*produceCall
+	idempotent   idempotentProducer
 }
 
-// sent is a produce request and, later, its response.
-type sent struct {
-	to    *node
-	be    int64
-	acks  int16
-	pp    partition.PendingProduce
-	names []int
-	idem  bool
-	txn   *localTxn // to which the records belong
-	epoch int32     // leader epoch in which it was written
+// produceCall is a produce request and, later, its response.
+type produceCall struct {
+	to          *node
+	brokerEpoch int64
+	acks        int16
+	pending     partition.PendingProduce
+	recordIDs   []int
+	idempotent  bool
+	txn         *localTxn // to which the records belong
+	epoch       int32     // leader epoch in which it was written
 
 	guard    *partition.TxnGuard
 	fromZero bool
 	onResult func(partition.ProduceResult) // may be nil
 
-	done   bool // answer has come
+	done   bool // the response has arrived
 	result partition.ProduceResult
 }
 
-// idempotent is the state of the idempotent producer.
-type idempotent struct {
-	epoch   int16
-	seq     int32
-	names   []int // of the batch that is not acknowledged yet
-	waiting bool
-	losses  int   // unsafe elections when it last knew its sequence; -1: any may follow
-	leader  int32 // epoch of the newest leader it knows; clients never return to an older one
+// idempotentProducer is the state of the idempotent producer.
+type idempotentProducer struct {
+	epoch           int16
+	seq             int32
+	recordIDs       []int // of the batch that is not acknowledged yet
+	waiting         bool
+	unsafeElections int   // unsafe elections when it last knew its sequence; -1: any may follow
+	leaderEpoch     int32 // epoch of the newest leader it knows; clients never return to an older one
 }
 
 // epochMilli is the start time of all worlds and the timestamp of all records.
@@ -62,17 +62,17 @@ const forever = 100 * 365 * 24 * time.Hour
 // logLimit limits the records of a log, so that comparing stays cheap.
 const logLimit = 48
 
-func (w *World) fresh() (names []int) {
+func (w *World) newRecordIDs() (recordIDs []int) {
 	for range 1 + w.rng.IntN(3) {
-		w.clients.names++
-		names = append(names, w.clients.names)
+		w.clients.lastRecordID++
+		recordIDs = append(recordIDs, w.clients.lastRecordID)
 	}
-	return names
+	return recordIDs
 }
 
-func (w *World) newBatch(names ...int) []byte {
+func (w *World) newBatch(recordIDs ...int) []byte {
 	var recs []record.NewRecord
-	for _, n := range names {
+	for _, n := range recordIDs {
 		if w.Profile.Compact {
 			recs = append(recs, keyed(n))
 			continue
@@ -82,9 +82,11 @@ func (w *World) newBatch(names ...int) []byte {
 	return record.NewBatch(0, recs...)
 }
 
-func valueOf(name int) []byte { return []byte(strconv.Itoa(name) + ";" + strings.Repeat(".", 40)) }
+func valueOf(recordID int) []byte {
+	return []byte(strconv.Itoa(recordID) + ";" + strings.Repeat(".", 40))
+}
 
-func nameOf(value []byte) int {
+func recordIDOf(value []byte) int {
 	s, _, _ := strings.Cut(string(value), ";")
 	n, err := strconv.Atoi(s)
 	if err != nil {
@@ -93,8 +95,8 @@ func nameOf(value []byte) int {
 	return n
 }
 
-// produce sends a batch to a node that considers itself the leader.
-func (w *World) produce(n *node) {
+// produceRandom sends a batch to a node that considers itself the leader.
+func (w *World) produceRandom(n *node) {
 	l, p := n.leader(), n.replica()
 	if l == nil || p.Log().EndOffset()-p.Log().StartOffset() > logLimit && !w.Profile.rollbacks {
 		return
@@ -107,45 +109,45 @@ func (w *World) produce(n *node) {
 		w.transact(n)
 		return
 	}
-	s := &sent{to: n, be: n.be, acks: partition.AcksAll, idem: w.rng.IntN(2) == 0}
+	s := &produceCall{to: n, brokerEpoch: n.brokerEpoch, acks: partition.AcksAll, idempotent: w.rng.IntN(2) == 0}
 	var batch []byte
-	c := &w.clients.idem
+	c := &w.clients.idempotent
 	switch {
-	case s.idem && (c.waiting || l.Epoch() < c.leader):
+	case s.idempotent && (c.waiting || l.Epoch() < c.leaderEpoch):
 		return
-	case s.idem:
-		c.leader = l.Epoch()
-		if c.names == nil {
-			c.names = w.fresh()
+	case s.idempotent:
+		c.leaderEpoch = l.Epoch()
+		if c.recordIDs == nil {
+			c.recordIDs = w.newRecordIDs()
 		}
 		batch = w.idemBatch(s)
 	default:
-		s.names = w.fresh()
-		batch = w.newBatch(s.names...)
+		s.recordIDs = w.newRecordIDs()
+		batch = w.newBatch(s.recordIDs...)
 		if w.rng.IntN(4) == 0 {
 			s.acks = int16(1 + w.rng.IntN(len(l.Record().Replicas)))
-		} else if w.Profile.weakAcks {
+		} else if w.Profile.mostlyAcksOne {
 			s.acks = 1
 		}
 	}
-	w.offer(n, s, batch)
+	w.sendProduce(n, s, batch)
 }
 
 // idemBatch returns the idempotent producer's batch: the one that is not acknowledged yet, or the next one.
-func (w *World) idemBatch(s *sent) []byte {
-	c := &w.clients.idem
-	s.names, c.waiting = c.names, true
+func (w *World) idemBatch(s *produceCall) []byte {
+	c := &w.clients.idempotent
+	s.recordIDs, c.waiting = c.recordIDs, true
 	if w.Profile.tiered {
-		w.tier.idempotent[s.names[0]] = true
+		w.tier.idempotent[s.recordIDs[0]] = true
 	}
-	plain := w.newBatch(s.names...)
+	plain := w.newBatch(s.recordIDs...)
 	h, _ := record.ParseHeader(plain)
 	h.ProducerID, h.ProducerEpoch, h.BaseSequence = idemProducer, c.epoch, c.seq
 	return record.AppendBatch(nil, h, plain[record.HeaderSize:])
 }
 
-// offer sends a batch to a node that leads.
-func (w *World) offer(n *node, s *sent, batch []byte) {
+// sendProduce sends a batch to a node that leads.
+func (w *World) sendProduce(n *node, s *produceCall, batch []byte) {
 	l, p := n.leader(), n.replica()
 	h, err := record.ParseHeader(batch)
 	if err != nil {
@@ -156,11 +158,11 @@ func (w *World) offer(n *node, s *sent, batch []byte) {
 	}
 	epoch, end := l.Epoch(), p.Log().EndOffset()
 	s.epoch = epoch
-	s.pp = n.m.Produce(context.Background(), &partition.ProduceRequest{Acks: s.acks, Timeout: forever,
+	s.pending = n.replicas.Produce(context.Background(), &partition.ProduceRequest{Acks: s.acks, Timeout: forever,
 		Partitions: []partition.ProducePartition{{ID: w.id, Records: batch, Header: h, Guard: s.guard, FromZero: s.fromZero}}})
 	if p.Log().EndOffset() > end { // no duplicate
-		for i, name := range s.names {
-			w.shadow.written[epochOffset{epoch, end + int64(i)}] = name
+		for i, recordID := range s.recordIDs {
+			w.shadow.written[epochOffset{epoch, end + int64(i)}] = recordID
 		}
 	}
 	w.clients.open = append(w.clients.open, s)
@@ -168,84 +170,85 @@ func (w *World) offer(n *node, s *sent, batch []byte) {
 	n.sendSessionUpdates()
 }
 
-// forget drops requests that a dead process will never complete. Their outcome is unknown.
-func (c *clients) forget(n *node) {
-	c.open = slices.DeleteFunc(c.open, func(s *sent) bool {
-		if s.to != n || s.be != n.be {
+// dropRequestsTo drops requests that a dead process will never complete. Their outcome is unknown.
+func (c *clients) dropRequestsTo(n *node) {
+	c.open = slices.DeleteFunc(c.open, func(s *produceCall) bool {
+		if s.to != n || s.brokerEpoch != n.brokerEpoch {
 			return false
 		}
-		if s.idem {
-			c.idem.waiting = false
+		if s.idempotent {
+			c.idempotent.waiting = false
 		}
 		return true
 	})
 }
 
-// settle checks the responses that have arrived.
-func (w *World) settle() {
-	w.clients.open = slices.DeleteFunc(w.clients.open, func(s *sent) bool {
-		if !s.pp.Ready() {
+// checkProduceResponses checks the responses that have arrived.
+func (w *World) checkProduceResponses() {
+	w.clients.open = slices.DeleteFunc(w.clients.open, func(s *produceCall) bool {
+		if !s.pending.Ready() {
 			return false
 		}
-		w.completeProduce(s, s.pp.Wait(context.Background())[0])
+		w.completeProduce(s, s.pending.Wait(context.Background())[0])
 		return true
 	})
 }
 
-func (w *World) completeProduce(s *sent, a partition.ProduceResult) {
-	c := &w.clients.idem
+func (w *World) completeProduce(s *produceCall, a partition.ProduceResult) {
+	c := &w.clients.idempotent
 	s.done, s.result = true, a
 	if s.onResult != nil {
 		s.onResult(a)
 	}
-	if s.idem {
+	if s.idempotent {
 		c.waiting = false
 	}
 	switch {
 	case w.rollbacks.forked: // the ledger knows what is committed
-		if s.idem {
+		if s.idempotent {
 			c.epoch++
-			c.seq, c.names = 0, nil
+			c.seq, c.recordIDs = 0, nil
 		}
 		if s.txn != nil {
-			s.txn.sure = a.Err == nil
+			s.txn.allAcked = a.Err == nil
 		}
-	case a.Err == nil && s.epoch < w.shadow.givenUp:
+	case a.Err == nil && s.epoch < w.shadow.givenUpBelowEpoch:
 		w.count("acked and given up")
-		if s.idem {
-			c.seq += int32(len(s.names))
-			c.names, c.losses = nil, -1 // the next leader may not know its place
+		if s.idempotent {
+			c.seq += int32(len(s.recordIDs))
+			c.recordIDs, c.unsafeElections = nil, -1 // the next leader may not know its sequence number
 		}
 	case a.Err == nil && s.acks != partition.AcksAll:
 		w.count("acked by count")
-		w.checkWeakAck(s)
+		w.checkCountedAck(s)
 	case a.Err == nil:
-		for i, name := range s.names {
+		for i, recordID := range s.recordIDs {
 			off := a.BaseOffset + int64(i)
 			if off >= int64(len(w.shadow.committed)) {
-				w.fail("I11: record %d acknowledged at %d by node %d, the committed log ends at %d", name, off, s.to.id, len(w.shadow.committed))
+				w.fail("I11: record %d acknowledged at %d by node %d, the committed log ends at %d",
+					recordID, off, s.to.id, len(w.shadow.committed))
 			}
-			if got := w.shadow.committed[off].name; got != name {
-				w.fail("I15: record %d acknowledged at %d, where %d stands", name, off, got)
+			if got := w.shadow.committed[off].recordID; got != recordID {
+				w.fail("I15: record %d acknowledged at %d, where %d stands", recordID, off, got)
 			}
-			w.shadow.acked[off] = name
+			w.shadow.acked[off] = recordID
 		}
 		w.count("acked")
 		if s.txn != nil {
-			s.txn.sure = true
+			s.txn.allAcked = true
 		}
-		if s.idem {
-			c.seq += int32(len(s.names))
-			c.names, c.losses = nil, w.shadow.losses
+		if s.idempotent {
+			c.seq += int32(len(s.recordIDs))
+			c.recordIDs, c.unsafeElections = nil, w.shadow.unsafeElections
 			w.count("acked idempotent")
 		}
 	case errors.Is(a.Err, metadata.ErrReadOnly):
 		w.count("read-only")
-	case s.idem && errors.Is(a.Err, record.ErrOutOfOrder):
-		if w.shadow.losses == c.losses && len(w.head().Lost) == 0 {
-			w.fail("out of order without a reported loss: %v; batch %v, sequence %d", a.Err, s.names, c.seq)
+	case s.idempotent && errors.Is(a.Err, record.ErrOutOfOrder):
+		if w.shadow.unsafeElections == c.unsafeElections && len(w.partitionState().Lost) == 0 {
+			w.fail("out of order without a reported loss: %v; batch %v, sequence %d", a.Err, s.recordIDs, c.seq)
 		}
 		c.epoch++
-		c.seq, c.names, c.losses = 0, nil, w.shadow.losses
+		c.seq, c.recordIDs, c.unsafeElections = 0, nil, w.shadow.unsafeElections
 	}
 }

@@ -16,7 +16,7 @@ import (
 )
 
 // This file is about compacted topics. Replicas clean their logs on their own, so they are equal when every key has the same newest value;
-// a tombstone counts as none. What a record holds follows from its name.
+// a tombstone counts as none. What a record holds follows from its record id.
 
 const (
 	keyCount        = 4
@@ -26,74 +26,74 @@ const (
 	maxCompactionLag = 365 * 24 * time.Hour // no schedule lasts so long
 )
 
-func keyOf(name int) int        { return name % keyCount }
-func isTombstone(name int) bool { return name%3 == 0 }
+func keyOf(recordID int) int        { return recordID % keyCount }
+func isTombstone(recordID int) bool { return recordID%3 == 0 }
 
-// keyed returns the record of a compacted topic with a name.
-func keyed(name int) record.NewRecord {
-	r := record.NewRecord{Timestamp: epochMilli, Key: []byte{'a' + byte(keyOf(name))}}
-	if !isTombstone(name) {
-		r.Value = valueOf(name)
+// keyed returns the record of a compacted topic that has a record id.
+func keyed(recordID int) record.NewRecord {
+	r := record.NewRecord{Timestamp: epochMilli, Key: []byte{'a' + byte(keyOf(recordID))}}
+	if !isTombstone(recordID) {
+		r.Value = valueOf(recordID)
 	}
 	return r
 }
 
-// stored is a producer's record, or the end of a transaction, as a log has it.
-type stored struct {
-	offset int64
-	name   int
-	pid    int64 // of its transaction; -1: it belongs to none
-	ends   bool  // it ends the transaction of pid
-	commit bool
+// txnAwareRecord is a producer's record, or the end of a transaction, as a log has it.
+type txnAwareRecord struct {
+	offset     int64
+	recordID   int
+	producerID int64 // of its transaction; -1: it belongs to none
+	isMarker   bool  // it ends the transaction of pid
+	commit     bool
 }
 
-// values is the newest visible value of each key, by the name of its record; 0 for none.
+// values is the newest visible value of each key, as a record id; 0 for none.
 type values [keyCount]int
 
-// view collects what a consumer sees that reads committed transactions only.
-type view struct {
+// consumerView collects what a consumer sees that reads committed transactions only.
+type consumerView struct {
 	values values
 	newest [keyCount]int64
-	open   map[int64][]stored // by producer
+	open   map[int64][]txnAwareRecord // by producer
 }
 
-func (v *view) take(r stored) {
+func (v *consumerView) consume(r txnAwareRecord) {
 	switch {
-	case r.ends:
+	case r.isMarker:
 		if r.commit {
-			for _, x := range v.open[r.pid] {
-				v.put(x)
+			for _, x := range v.open[r.producerID] {
+				v.setValue(x)
 			}
 		}
-		delete(v.open, r.pid)
-	case r.pid >= 0:
+		delete(v.open, r.producerID)
+	case r.producerID >= 0:
 		if v.open == nil {
-			v.open = map[int64][]stored{}
+			v.open = map[int64][]txnAwareRecord{}
 		}
-		v.open[r.pid] = append(v.open[r.pid], r)
+		v.open[r.producerID] = append(v.open[r.producerID], r)
 	default:
-		v.put(r)
+		v.setValue(r)
 	}
 }
 
-func (v *view) put(r stored) {
-	if k := keyOf(r.name); r.offset >= v.newest[k] {
-		v.newest[k], v.values[k] = r.offset, r.name
-		if isTombstone(r.name) {
+func (v *consumerView) setValue(r txnAwareRecord) {
+	if k := keyOf(r.recordID); r.offset >= v.newest[k] {
+		v.newest[k], v.values[k] = r.offset, r.recordID
+		if isTombstone(r.recordID) {
 			v.values[k] = 0
 		}
 	}
 }
 
-// committedView returns what the committed records from start to end say, and the first offset of an undecided transaction, or end.
-func (w *World) committedView(start, end int64) (v view, stable int64) {
+// committedView returns what the committed records from start to end amount to, and the first offset of an undecided transaction, or end.
+func (w *World) committedView(start, end int64) (v consumerView, stable int64) {
 	for i, e := range w.shadow.committed[start:end] {
-		r := stored{offset: start + int64(i), name: e.name, pid: -1}
-		if t := w.txns.of(e.name); t != nil {
-			r.pid, r.ends, r.commit = t.pid, e.name == t.marker(), t.commit
+		r := txnAwareRecord{offset: start + int64(i), recordID: e.recordID, producerID: -1}
+		if t := w.txns.of(e.recordID); t != nil {
+			r.producerID, r.isMarker, r.commit = t.producerID, e.recordID == t.marker(), t.commit
 		}
-		if r.ends || e.name >= 0 {
-			v.take(r)
+		if r.isMarker || e.recordID >= 0 {
+			v.consume(r)
 		}
 	}
 	stable = end
@@ -108,14 +108,14 @@ func (w *World) committedView(start, end int64) (v view, stable int64) {
 func (w *World) lastCommitted(start, end int64) (last, marker int64) {
 	committed := w.shadow.committed
 	for last = end - 1; last >= start; last-- {
-		name := committed[last].name
-		t := w.txns.of(name)
+		recordID := committed[last].recordID
+		t := w.txns.of(recordID)
 		switch {
-		case name < 0:
+		case recordID < 0:
 		case t == nil:
 			return last, -1
 		case t.commit:
-			if i := slices.IndexFunc(committed[last:], func(e entry) bool { return e.name == t.marker() }); i >= 0 {
+			if i := slices.IndexFunc(committed[last:], func(e entry) bool { return e.recordID == t.marker() }); i >= 0 {
 				return last, last + int64(i)
 			}
 			return last, -1
@@ -125,11 +125,11 @@ func (w *World) lastCommitted(start, end int64) (last, marker int64) {
 }
 
 // eachBatch calls f with every batch in spans and what it holds from an offset on, and returns where the last whole batch ends.
-func (w *World) eachBatch(spans []record.Span, from int64, f func(h *record.Header, all []stored)) (end int64, err error) {
+func (w *World) eachBatch(spans []record.Span, from int64, f func(h *record.Header, all []txnAwareRecord)) (end int64, err error) {
 	return walkBatches(spans, from, func(h *record.Header, rr *record.RecordReader) {
-		var all []stored
+		var all []txnAwareRecord
 		for rr.Next() {
-			if x, ok := w.storedAs(h, &rr.Record); ok && x.offset >= from {
+			if x, ok := w.checkStoredRecord(h, &rr.Record); ok && x.offset >= from {
 				all = append(all, x)
 			}
 		}
@@ -142,11 +142,11 @@ func walkBatches(spans []record.Span, from int64, f func(*record.Header, *record
 	var rr record.RecordReader
 	var b []byte
 	for _, s := range spans {
-		piece := make([]byte, s.Len)
-		if _, err := s.Src.ReadAt(piece, s.Off); err != nil {
+		oneBatch := make([]byte, s.Len)
+		if _, err := s.Src.ReadAt(oneBatch, s.Off); err != nil {
 			return from, err
 		}
-		b = append(b, piece...)
+		b = append(b, oneBatch...)
 	}
 	for end = from; len(b) > 0; {
 		h, err := record.ParseHeader(b)
@@ -168,35 +168,36 @@ func walkBatches(spans []record.Span, from int64, f func(*record.Header, *record
 	return end, nil
 }
 
-// storedAs checks a record against what was written at its place. ok is false for the marker of a leader.
-func (w *World) storedAs(h *record.Header, r *record.Record) (x stored, ok bool) {
-	x = stored{offset: r.Offset, pid: -1}
+// checkStoredRecord checks a record against what was written at its leader epoch and offset. ok is false for an epoch marker.
+func (w *World) checkStoredRecord(h *record.Header, r *record.Record) (x txnAwareRecord, ok bool) {
+	x = txnAwareRecord{offset: r.Offset, producerID: -1}
 	if h.IsTransactional() {
-		x.pid = h.ProducerID
+		x.producerID = h.ProducerID
 	}
-	x.name, ok = w.shadow.written[epochOffset{h.LeaderEpoch, r.Offset}]
+	x.recordID, ok = w.shadow.written[epochOffset{h.LeaderEpoch, r.Offset}]
 	if h.IsControl() {
 		kind, err := record.ParseControlKey(r.Key)
-		x.ends, x.commit = h.HasProducer(), kind == record.ControlCommit
-		if t := w.txns.of(x.name); err != nil || x.ends && (!ok || t == nil || t.commit != x.commit || t.pid != x.pid) {
+		x.isMarker, x.commit = h.HasProducer(), kind == record.ControlCommit
+		if t := w.txns.of(x.recordID); err != nil || x.isMarker && (!ok || t == nil || t.commit != x.commit || t.producerID != x.producerID) {
 			w.fail("the marker at %d is not what was written there in epoch %d", r.Offset, h.LeaderEpoch)
 		}
-		return x, x.ends
+		return x, x.isMarker
 	}
-	if !ok || int(r.Key[0]-'a') != keyOf(x.name) || (r.Value == nil) != isTombstone(x.name) || r.Value != nil && nameOf(r.Value) != x.name {
-		w.fail("%q=%q at %d is not what was written there in epoch %d: %d", r.Key, r.Value, r.Offset, h.LeaderEpoch, x.name)
+	if !ok || int(r.Key[0]-'a') != keyOf(x.recordID) || (r.Value == nil) != isTombstone(x.recordID) ||
+		r.Value != nil && recordIDOf(r.Value) != x.recordID {
+		w.fail("%q=%q at %d is not what was written there in epoch %d: %d", r.Key, r.Value, r.Offset, h.LeaderEpoch, x.recordID)
 	}
 	return x, true
 }
 
 // scan calls f with everything that a log holds from its start to end.
-func (w *World) scan(l *logstore.Log, end int64, f func(x stored)) error {
+func (w *World) scan(l *logstore.Log, end int64, f func(x txnAwareRecord)) error {
 	for at := l.StartOffset(); at < end; {
 		info, err := l.Read(at, 1<<20, l.EndOffset(), true) // end may be inside an empty batch
 		if err != nil {
 			return err
 		}
-		next, err := w.eachBatch(info.Spans, at, func(_ *record.Header, all []stored) {
+		next, err := w.eachBatch(info.Spans, at, func(_ *record.Header, all []txnAwareRecord) {
 			for _, x := range all {
 				if x.offset < end {
 					f(x)
@@ -217,21 +218,21 @@ func (w *World) scan(l *logstore.Log, end int64, f func(x stored)) error {
 	return nil
 }
 
-// checkValues checks that a replica of a compacted topic says what was committed, as far as it knows that. A copy that has not reached
-// its whole lacks values, and nobody may count on it.
+// checkValues checks that a replica of a compacted topic has the committed values up to its high watermark. A replica that is still
+// copying a compacted log lacks values until it reaches the offset Compacted().Whole, and must not be relied on before.
 func (w *World) checkValues(n *node) {
 	if !w.Profile.Compact || w.shadow.partial || w.rollbacks.forked || n.replica() == nil {
 		return
 	}
 	l := n.replica().Log()
 	start, hw := l.StartOffset(), l.HighWatermark()
-	if hw < l.Compacted().Whole || hw > int64(len(w.shadow.committed)) || l.AppliedLoss() != w.head().LossEpoch {
+	if hw < l.Compacted().Whole || hw > int64(len(w.shadow.committed)) || l.AppliedLoss() != w.partitionState().LossEpoch {
 		return
 	}
-	var have view
+	var have consumerView
 	present := map[int64]bool{}
-	err := w.scan(l, hw, func(x stored) {
-		have.take(x)
+	err := w.scan(l, hw, func(x txnAwareRecord) {
+		have.consume(x)
 		present[x.offset] = true
 	})
 	if err != nil {
@@ -255,16 +256,16 @@ func (w *World) checkValues(n *node) {
 	}
 }
 
-// clean lets a node compact its log. Meanwhile others go on, and it serves them.
-func (w *World) clean(n *node) {
+// compact lets a node compact its log. Meanwhile others go on, and it serves them.
+func (w *World) compact(n *node) {
 	if n.replica() == nil || n.cleaning {
 		return
 	}
 	n.cleaning = true
 	defer func() { n.cleaning = false }()
-	be := n.be
-	before, marked := n.left(n.end())
-	l := n.m.CleanStep(func(int) error {
+	brokerEpoch := n.brokerEpoch
+	before, marked := n.countTombstonesAndMarkers(n.logEnd())
+	l := n.replicas.CleanStep(func(int) error {
 		if !w.Profile.Scripted && !w.healing && w.rng.IntN(3) == 0 {
 			write, read := Produce, Read
 			if w.Profile.Groups {
@@ -275,7 +276,7 @@ func (w *World) clean(n *node) {
 		}
 		return nil
 	})
-	if l == nil || !n.up() || n.be != be {
+	if l == nil || !n.up() || n.brokerEpoch != brokerEpoch {
 		return
 	}
 	if why := l.Uncleanable(); strings.Contains(why, syscall.ENOSPC.Error()) || strings.Contains(why, record.ErrDirFull.Error()) {
@@ -285,7 +286,7 @@ func (w *World) clean(n *node) {
 		w.fail("node %d cannot compact its log: %s", n.id, why)
 	}
 	w.count("cleaned")
-	tombstones, markers := n.left(n.end())
+	tombstones, markers := n.countTombstonesAndMarkers(n.logEnd())
 	if tombstones < before {
 		w.count("tombstone gone")
 	}
@@ -297,17 +298,18 @@ func (w *World) clean(n *node) {
 	w.checkValues(n)
 }
 
-// left counts the tombstones and the markers of transactions in a node's log below end, except those at the given offsets.
-func (n *node) left(end int64, except ...int64) (tombstones, markers int) {
+// countTombstonesAndMarkers counts the tombstones and the markers of transactions in a node's log below end, except those at the given
+// offsets.
+func (n *node) countTombstonesAndMarkers(end int64, except ...int64) (tombstones, markers int) {
 	if n.w.Profile.Groups || n.w.rollbacks.forked {
 		return 0, 0
 	}
-	err := n.w.scan(n.replica().Log(), end, func(x stored) {
+	err := n.w.scan(n.replica().Log(), end, func(x txnAwareRecord) {
 		switch {
 		case slices.Contains(except, x.offset):
-		case x.ends:
+		case x.isMarker:
 			markers++
-		case isTombstone(x.name):
+		case isTombstone(x.recordID):
 			tombstones++
 		}
 	})
@@ -319,18 +321,18 @@ func (n *node) left(end int64, except ...int64) (tombstones, markers int) {
 
 // reader is a consumer that reads from the log start to the end, at whoever leads.
 type reader struct {
-	on       bool
+	active   bool
 	from, at int64
 	began    time.Time
-	seen     view
+	view     consumerView
 }
 
-// read lets the consumer fetch once from a node that leads or, with follower reads, from any replica.
-func (w *World) read(n *node) { w.readSome(n, int32(pick(w.rng, 1, 300, 1<<20))) }
+// consumeRandom lets the consumer fetch once from a node that leads or, with follower reads, from any replica.
+func (w *World) consumeRandom(n *node) { w.consumeUpTo(n, int32(pick(w.rng, 1, 300, 1<<20))) }
 
 // fetchCommitted is one fetch of a read_committed consumer.
 func (w *World) fetchCommitted(n *node, at int64, maxBytes int32) partition.FetchResult {
-	return n.m.Fetch(context.Background(), &partition.FetchRequest{
+	return n.replicas.Fetch(context.Background(), &partition.FetchRequest{
 		ReplicaID: -1, BrokerEpoch: -1, Sequence: -1, Committed: true, MaxBytes: maxBytes, Rack: w.rackOf(n.id), Listener: listener,
 		Partitions: []partition.FetchPartition{{
 			ID: w.id, FetchOffset: at, LastFetchedEpoch: -1, CurrentLeaderEpoch: -1, LogStartOffset: -1, AckOffset: -1, MaxBytes: 1 << 20,
@@ -339,36 +341,36 @@ func (w *World) fetchCommitted(n *node, at int64, maxBytes int32) partition.Fetc
 }
 
 // eachVisible calls f with the records that a read_committed consumer gets from a response, and returns where they end.
-func (w *World) eachVisible(a *partition.FetchPartitionResult, from int64, f func(stored)) (end int64, err error) {
+func (w *World) eachVisible(a *partition.FetchPartitionResult, from int64, f func(txnAwareRecord)) (end int64, err error) {
 	skip := map[int64]bool{}
 	aborted := slices.SortedFunc(slices.Values(a.Aborted), func(a, b partition.AbortedTransaction) int {
 		return cmp.Compare(a.FirstOffset, b.FirstOffset)
 	})
-	return w.eachBatch(a.Spans, from, func(h *record.Header, all []stored) {
+	return w.eachBatch(a.Spans, from, func(h *record.Header, all []txnAwareRecord) {
 		for len(aborted) > 0 && aborted[0].FirstOffset <= h.LastOffset() { // as clients do it
 			skip[aborted[0].ProducerID] = true
 			aborted = aborted[1:]
 		}
 		for _, x := range all {
 			switch {
-			case x.ends:
-				delete(skip, x.pid)
-			case x.pid < 0 || !skip[x.pid]:
+			case x.isMarker:
+				delete(skip, x.producerID)
+			case x.producerID < 0 || !skip[x.producerID]:
 				f(x)
 			}
 		}
 	})
 }
 
-// readSome is read with a limit in bytes; of 1 it returns one batch.
-func (w *World) readSome(n *node, maxBytes int32) {
+// consumeUpTo is consumeRandom with a limit in bytes. A limit of 1 returns one batch.
+func (w *World) consumeUpTo(n *node, maxBytes int32) {
 	if w.rollbacks.forked || n.leader() == nil && (!w.Profile.followerReads || n.replica() == nil) {
 		return
 	}
 	r := &w.reader
-	if !r.on {
+	if !r.active {
 		start := n.replica().Log().StartOffset()
-		*r = reader{on: true, from: start, at: start, began: w.now}
+		*r = reader{active: true, from: start, at: start, began: w.now}
 	}
 	res := w.fetchCommitted(n, r.at, maxBytes)
 	defer res.Release()
@@ -376,7 +378,7 @@ func (w *World) readSome(n *node, maxBytes int32) {
 	if a.Err != nil {
 		return
 	}
-	end, err := w.eachVisible(a, r.at, r.seen.put)
+	end, err := w.eachVisible(a, r.at, r.view.setValue)
 	if err != nil {
 		w.fail("a consumer cannot read at %d of node %d: %v", r.at, n.id, err)
 	}
@@ -386,14 +388,14 @@ func (w *World) readSome(n *node, maxBytes int32) {
 	if r.at = end; end < int64(len(w.shadow.committed)) {
 		return
 	}
-	r.on = false
+	r.active = false
 	committed, stable := w.committedView(r.from, min(end, int64(len(w.shadow.committed))))
 	if w.shadow.partial || end > stable {
 		return
 	}
 	late := w.now.Sub(r.began) >= deleteRetention
 	for k, want := range committed.values {
-		if have := r.seen.values[k]; have != want && (want != 0 || !late) {
+		if have := r.view.values[k]; have != want && (want != 0 || !late) {
 			w.fail("a consumer that read from %d to %d has value %d of key %d, committed is %d", r.from, end, have, k, want)
 		}
 	}
@@ -415,26 +417,26 @@ func (w *World) compareValues() {
 	}
 	seen := map[int]bool{}
 	for _, e := range w.shadow.committed {
-		if e.name >= 0 && seen[e.name] {
-			w.fail("record %d is there twice", e.name)
+		if e.recordID >= 0 && seen[e.recordID] {
+			w.fail("record %d is there twice", e.recordID)
 		}
-		seen[e.name] = true
+		seen[e.recordID] = true
 	}
-	for off, name := range w.shadow.acked {
-		if w.shadow.committed[off].name != name {
-			w.fail("acknowledged record %d at %d is lost", name, off)
+	for off, recordID := range w.shadow.acked {
+		if w.shadow.committed[off].recordID != recordID {
+			w.fail("acknowledged record %d at %d is lost", recordID, off)
 		}
 	}
 }
 
-// cleanAll compacts a healed cluster until nothing is left to remove: then no tombstone stands where every replica has cleaned, unless it
-// was the last record during the replica's last pass.
-func (w *World) cleanAll(dead []int32) {
-	w.decideAll(dead)
+// compactHealed compacts a healed cluster until nothing is left to remove: then no tombstone remains where every replica has cleaned,
+// unless it was the last record during the replica's last pass.
+func (w *World) compactHealed(dead []int32) {
+	w.endOpenTxns(dead)
 	for range 8 {
 		w.now = w.now.Add(deleteRetention)
 		for _, n := range w.nodes {
-			w.clean(n)
+			w.compact(n)
 		}
 		w.runHealthy(dead)
 	}
@@ -446,22 +448,22 @@ func (w *World) cleanAll(dead []int32) {
 	}
 	w.compareValues()
 	w.reader = reader{}
-	for w.read(w.node(w.head().Leader)); w.reader.on; {
-		w.read(w.node(w.head().Leader))
+	for w.consumeRandom(w.node(w.partitionState().Leader)); w.reader.active; {
+		w.consumeRandom(w.node(w.partitionState().Leader))
 	}
 	if len(dead) > 0 {
 		return
 	}
-	safe := w.end(w.head().Leader)
-	for _, id := range w.head().Replicas {
+	safe := w.logEnd(w.partitionState().Leader)
+	for _, id := range w.partitionState().Replicas {
 		safe = min(safe, w.log(id).Compacted().Cleaned)
 	}
-	for _, id := range w.head().Replicas {
+	for _, id := range w.partitionState().Replicas {
 		last, marker := int64(-1), int64(-1)
 		if l := w.log(id); !w.Profile.maxLag {
 			last, marker = w.lastCommitted(l.StartOffset(), min(l.Compacted().Cleaned, int64(len(w.shadow.committed))))
 		}
-		if tombstones, markers := w.node(id).left(safe, last, marker); tombstones+markers > 0 {
+		if tombstones, markers := w.node(id).countTombstonesAndMarkers(safe, last, marker); tombstones+markers > 0 {
 			w.fail("node %d keeps %d tombstones and %d markers below %d forever", id, tombstones, markers, safe)
 		}
 	}
@@ -471,13 +473,13 @@ func (w *World) cleanAll(dead []int32) {
 // copyDisk keeps a copy of a node's disk, as an operator's backup does.
 func (n *node) copyDisk() {
 	if n.up() {
-		n.copied = n.disk.Copy()
+		n.diskCopy = n.disk.Copy()
 	}
 }
 
 // restoreDisk replaces a node's disk by the copy.
 func (n *node) restoreDisk() {
-	if n.copied == nil {
+	if n.diskCopy == nil {
 		return
 	}
 	if n.up() {
@@ -485,6 +487,6 @@ func (n *node) restoreDisk() {
 	}
 	n.w.note("node %d gets an old disk", n.id)
 	n.w.count("old disk")
-	n.disk, n.copied, n.older = n.copied.Crash(vfs.CrashLose, 1), nil, true
-	n.boot++
+	n.disk, n.diskCopy, n.hasOlderDisk = n.diskCopy.Crash(vfs.CrashLose, 1), nil, true
+	n.bootCount++
 }

@@ -8,20 +8,20 @@ import (
 )
 
 const (
-	preferredInterval = 5 * time.Second // as on a real controller
-	transferPause     = time.Second
-	failoverTimeout   = 10 * time.Second
-	sessionTimeout    = 20 * time.Second // steps take longer here than heartbeats do
-	forcedFor         = 10 * time.Second // how long an operator waits for an unclean election
+	preferredInterval   = 5 * time.Second // as on a real controller
+	transferPause       = time.Second
+	failoverTimeout     = 10 * time.Second
+	sessionTimeout      = 20 * time.Second // steps take longer here than heartbeats do
+	uncleanElectionWait = 10 * time.Second // how long an operator waits for an unclean election
 )
 
-// term is what one controller knows, and what operators asked it for. The next controller starts with nothing.
+// term is what one controller knows, and what operators have requested of it. The next controller starts with nothing.
 type term struct {
-	duties      *control.Reconciler
-	sessions    *control.Sessions // of random schedules; a script fences by hand
-	moveRequest *moveRequest      // nil: none
-	named       int32             // replica that an operator wants to lead; NoNode: none
-	forced      time.Time         // until then an operator waits for an unclean election
+	reconciler      *control.Reconciler
+	sessions        *control.Sessions // of random schedules; a script fences by hand
+	moveRequest     *moveRequest      // nil: none
+	requestedLeader int32             // replica that an operator wants to lead; NoNode: none
+	uncleanUntil    time.Time         // until then an operator waits for an unclean election
 }
 
 // moveRequest is an operator's request to move leadership.
@@ -40,9 +40,10 @@ func (w *World) newTerm() {
 	if w.Profile.KeepLeaders {
 		opt.PreferredInterval = 1 << 62
 	}
-	w.term = &term{duties: control.NewReconciler(opt, w.now), sessions: control.NewSessions(sessionTimeout), named: metadata.NoNode}
+	w.term = &term{reconciler: control.NewReconciler(opt, w.now), sessions: control.NewSessions(sessionTimeout),
+		requestedLeader: metadata.NoNode}
 	w.term.sessions.Sync(w.image(), w.now)
-	w.term.duties.Prepare(w.image(), w.now)
+	w.term.reconciler.Prepare(w.image(), w.now)
 }
 
 // countTerm counts what the present controller leaves unfinished.
@@ -53,32 +54,32 @@ func (w *World) countTerm() {
 			w.count("controller ends in " + class)
 		}
 	}
-	p := w.head()
+	p := w.partitionState()
 	l := w.node(max(1, p.Leader)).replica()
 	is("a reassignment", len(p.Adding)+len(p.NewReplicas) > 0)
 	is("a handover", p.Leader != metadata.NoNode && l != nil && l.Paused())
-	is("a move of leadership", p.Leader == metadata.NoNode && p.LeaderEpoch == w.moving.epoch)
-	is("an operator's election", w.term.moveRequest != nil || w.term.named != metadata.NoNode || w.now.Before(w.term.forced))
+	is("a move of leadership", p.Leader == metadata.NoNode && p.LeaderEpoch == w.leaderMove.epoch)
+	is("an operator's election", w.term.moveRequest != nil || w.term.requestedLeader != metadata.NoNode || w.now.Before(w.term.uncleanUntil))
 }
 
-// control runs one reconciliation pass of the controller, and sends its commands to the metadata log and its requests to the nodes.
-func (w *World) control() {
+// reconcile runs one reconciliation pass of the controller, and sends its commands to the metadata log and its requests to the nodes.
+func (w *World) reconcile() {
 	w.expireSessions()
 	w.reportProbes()
 	w.serveOperator()
 	t := w.term
-	plan := t.duties.Next(w.image(), w.now)
+	plan := t.reconciler.Next(w.image(), w.now)
 	for _, p := range plan.Proposals {
 		w.propose(p)
 	}
-	w.handOver(plan.Successors)
+	w.transferLeadership(plan.Successors)
 	for _, n := range w.nodes {
-		if !n.current() {
+		if !n.isRegistered() {
 			continue
 		}
-		q := reportRequest{to: n, be: n.be, reports: t.duties.Wanted(n.id), transfers: t.duties.Asked(n.epoch())}
+		q := reportRequest{to: n, brokerEpoch: n.brokerEpoch, reports: t.reconciler.Wanted(n.id), transfers: t.reconciler.Asked(n.epoch())}
 		if len(q.reports)+len(q.transfers) > 0 {
-			w.send(&message{from: controller, what: "question", reportRequest: &q})
+			w.send(&message{from: controller, kind: "question", reportRequest: &q})
 		}
 	}
 }
@@ -91,8 +92,8 @@ func (w *World) expireSessions() {
 	s := w.term.sessions
 	s.Sync(w.image(), w.now)
 	for _, n := range w.nodes {
-		if !n.up() && s.Doubtful(n.id, n.be) && w.rng.IntN(3) == 0 {
-			s.Refused(n.id, n.be, w.now)
+		if !n.up() && s.Doubtful(n.id, n.brokerEpoch) && w.rng.IntN(3) == 0 {
+			s.Refused(n.id, n.brokerEpoch, w.now)
 		}
 	}
 	if lost := s.Due(w.now); len(lost) > 0 {
@@ -101,30 +102,30 @@ func (w *World) expireSessions() {
 			cmd.Brokers = append(cmd.Brokers, l.BrokerEpoch)
 		}
 		w.count("session lost")
-		w.send(&message{from: controller, what: "fence", cmd: cmd})
+		w.send(&message{from: controller, kind: "fence", cmd: cmd})
 	}
 }
 
-// beat is a heartbeat that reaches the controller.
-func (w *World) beat(b metadata.BrokerEpoch) {
+// brokerHeartbeat is a heartbeat that reaches the controller.
+func (w *World) brokerHeartbeat(b metadata.BrokerEpoch) {
 	w.term.sessions.Heartbeat(b.ID, b.Epoch, b.Epoch, w.now)
 }
 
 // propose sends a command of the controller to the metadata log.
 func (w *World) propose(p *control.Proposal) {
-	w.send(&message{from: controller, what: p.What, cmd: p.Command, proposal: p, by: w.term.duties, prepared: w.isPrepared(p)})
+	w.send(&message{from: controller, kind: p.What, cmd: p.Command, proposal: p, proposer: w.term.reconciler, prepared: w.isPrepared(p)})
 }
 
-// outcome reports the outcome of a proposal to its controller, once.
-func (w *World) outcome(m *message, r metadata.Result, err error) {
+// reportOutcome reports the outcome of a proposal to its controller, once.
+func (w *World) reportOutcome(m *message, r metadata.Result, err error) {
 	if m.proposal == nil {
 		return
 	}
 	errs := m.proposal.Errors(r, err)
-	m.by.Done(m.proposal, errs, w.now)
+	m.proposer.Done(m.proposal, errs, w.now)
 	if move := m.proposal.Items[0].Move; move != nil && errs[0] == nil {
 		w.count("leadership move")
-		w.moving = leaderMove{epoch: w.head().LeaderEpoch, target: move.Target}
+		w.leaderMove = leaderMove{epoch: w.partitionState().LeaderEpoch, target: move.Target}
 	}
 	m.proposal = nil
 }
@@ -135,52 +136,52 @@ type leaderMove struct {
 	target int32
 }
 
-// elects is an operator's command that a replica should lead; NoNode stands for the preferred one.
-func (w *World) elects(replica int32) {
+// requestElection is an operator's command that a replica should lead; NoNode stands for the preferred one.
+func (w *World) requestElection(replica int32) {
 	t := w.term
-	requested := control.AskMove(w.image(), []idOf{w.id}, replica)
+	requested := control.AskMove(w.image(), []partitionID{w.id}, replica)
 	if len(requested.Refused) > 0 || t.moveRequest != nil {
 		return
 	}
 	w.note("an operator wants node %d to lead", replica)
 	w.count("elect " + map[bool]string{true: "preferred", false: "named"}[replica == metadata.NoNode])
-	t.named = replica
+	t.requestedLeader = replica
 	for _, p := range requested.Elect {
 		w.propose(p)
 	}
 	if len(requested.Moves) > 0 {
-		t.moveRequest = &moveRequest{starts: requested.Moves, transfer: w.handOver(requested.Moves)[0]}
+		t.moveRequest = &moveRequest{starts: requested.Moves, transfer: w.transferLeadership(requested.Moves)[0]}
 	}
 }
 
 // serveOperator begins the move that an operator wants once its successor is ready or took too long, and keeps a leader
 // that was named.
 func (w *World) serveOperator() {
-	t, p := w.term, w.head()
-	if t.named != metadata.NoNode && p.Leader == t.named {
-		t.duties.Hold(p)
-		t.named = metadata.NoNode
+	t, p := w.term, w.partitionState()
+	if t.requestedLeader != metadata.NoNode && p.Leader == t.requestedLeader {
+		t.reconciler.Hold(p)
+		t.requestedLeader = metadata.NoNode
 	}
-	if !t.forced.IsZero() && !w.now.Before(t.forced) {
-		t.duties.Unforce([]idOf{w.id})
-		t.forced = time.Time{}
+	if !t.uncleanUntil.IsZero() && !w.now.Before(t.uncleanUntil) {
+		t.reconciler.Unforce([]partitionID{w.id})
+		t.uncleanUntil = time.Time{}
 	}
 	if r := t.moveRequest; r == nil || !r.transfer.Ready() && w.now.Before(r.transfer.Deadline()) {
 		return
 	}
-	for _, p := range t.duties.Begin(t.moveRequest.starts, w.now) {
+	for _, p := range t.reconciler.Begin(t.moveRequest.starts, w.now) {
 		w.propose(p)
 	}
 	t.moveRequest = nil
 }
 
-// forces is an operator's command to elect a leader though records may be lost; NoNode stands for the most complete log.
-func (w *World) forces(replica int32) {
+// requestUncleanElection is an operator's command to elect a leader though records may be lost; NoNode stands for the most complete log.
+func (w *World) requestUncleanElection(replica int32) {
 	if control.CheckUnclean(w.image(), w.id, replica) == nil {
 		w.note("an operator wants node %d to lead, unclean", replica)
 		w.count("elect unclean")
-		w.term.duties.Force([]idOf{w.id}, replica)
-		w.term.forced = w.now.Add(forcedFor)
+		w.term.reconciler.Force([]partitionID{w.id}, replica)
+		w.term.uncleanUntil = w.now.Add(uncleanElectionWait)
 	}
 }
 
@@ -195,20 +196,20 @@ func (w *World) fence(n *node) {
 
 // unfence is a heartbeat of a node that is ready.
 func (w *World) unfence(n *node) {
-	if n.current() {
-		w.beat(n.epoch())
+	if n.isRegistered() {
+		w.brokerHeartbeat(n.epoch())
 	}
-	if b := w.image().Broker(n.id); n.current() && b.Fenced {
+	if b := w.image().Broker(n.id); n.isRegistered() && b.Fenced {
 		w.apply(&metadata.UnfenceBroker{Broker: n.epoch()})
 	}
 }
 
-// begin starts a change of the topic, as administrators or operators would.
-func (w *World) begin(kind string) {
-	p := w.head()
+// beginAdminChange starts a change of the topic, as administrators or operators would.
+func (w *World) beginAdminChange(kind string) {
+	p := w.partitionState()
 	alter := func(c metadata.TopicConfigChange) {
 		c.Topic = w.id.Topic
-		w.send(&message{what: kind, cmd: &metadata.AlterTopicConfigs{Topics: []metadata.TopicConfigChange{c}}})
+		w.send(&message{kind: kind, cmd: &metadata.AlterTopicConfigs{Topics: []metadata.TopicConfigChange{c}}})
 	}
 	switch kind {
 	case "rule":
@@ -226,22 +227,22 @@ func (w *World) begin(kind string) {
 		target := w.ids()
 		w.rng.Shuffle(len(target), func(i, j int) { target[i], target[j] = target[j], target[i] })
 		target = target[:min(len(target), max(1, w.Profile.Replicas-1+w.rng.IntN(3)))]
-		w.send(&message{what: kind, cmd: w.reassignment(metadata.AnyPartitionEpoch, target...)})
+		w.send(&message{kind: kind, cmd: w.reassignment(metadata.AnyPartitionEpoch, target...)})
 	case "cancel":
 		if len(p.Adding)+len(p.NewReplicas) > 0 {
-			w.send(&message{what: kind, cmd: w.reassignment(p.PartitionEpoch)})
+			w.send(&message{kind: kind, cmd: w.reassignment(p.PartitionEpoch)})
 		}
 	case "elect":
-		w.elects(pick(w.rng, metadata.NoNode, p.Replicas[w.rng.IntN(len(p.Replicas))]))
+		w.requestElection(pick(w.rng, metadata.NoNode, p.Replicas[w.rng.IntN(len(p.Replicas))]))
 	case "unclean":
-		w.forces(pick(w.rng, metadata.NoNode, p.Replicas[w.rng.IntN(len(p.Replicas))]))
+		w.requestUncleanElection(pick(w.rng, metadata.NoNode, p.Replicas[w.rng.IntN(len(p.Replicas))]))
 	case "election":
 		if p.Rule.ElectBy() == metadata.RuleQuorum && p.Leader != metadata.NoNode {
-			w.send(&message{what: kind, cmd: w.deposition()})
+			w.send(&message{kind: kind, cmd: w.beginElectionCommand()})
 			return
 		}
 		if x := metadata.PreferredMove(p, w.image().Broker); x != metadata.NoNode {
-			w.send(&message{what: kind, cmd: w.election(x)})
+			w.send(&message{kind: kind, cmd: w.electCommand(x)})
 		}
 	}
 }
@@ -251,15 +252,15 @@ func (w *World) reassignment(partitionEpoch int32, target ...int32) *metadata.Re
 	return &metadata.Reassign{Items: []metadata.Reassignment{{Partition: w.id, PartitionEpoch: partitionEpoch, Target: target}}}
 }
 
-// deposition ends the present leadership under the quorum rule.
-func (w *World) deposition() *metadata.BeginElection {
-	p := w.head()
+// beginElectionCommand ends the present leadership under the quorum rule.
+func (w *World) beginElectionCommand() *metadata.BeginElection {
+	p := w.partitionState()
 	return &metadata.BeginElection{Elections: []metadata.ElectionStart{{Partition: w.id, LeaderEpoch: p.LeaderEpoch, Leader: p.Leader}}}
 }
 
-// election makes a node the leader under the ISR rule.
-func (w *World) election(leader int32) *metadata.Elect {
-	p := w.head()
+// electCommand makes a node the leader under the ISR rule.
+func (w *World) electCommand(leader int32) *metadata.Elect {
+	p := w.partitionState()
 	return &metadata.Elect{Elections: []metadata.Election{{
 		Partition: w.id, LeaderEpoch: p.LeaderEpoch, PartitionEpoch: p.PartitionEpoch, Leader: leader,
 	}}}

@@ -31,7 +31,7 @@ func (w *World) deleteRecords(n *node, end int64) error {
 
 // checkDeletions checks D1: no leader serves records whose deletion was acknowledged. An unsafe election may reuse their offsets.
 func (w *World) checkDeletions() {
-	d, head := &w.deletions, w.head()
+	d, head := &w.deletions, w.partitionState()
 	if d.lossEpoch != head.LossEpoch {
 		d.acked, d.lossEpoch = 0, head.LossEpoch
 	}
@@ -41,7 +41,7 @@ func (w *World) checkDeletions() {
 		if l := n.leader(); l == nil || l.Epoch() != request.leaderEpoch {
 			continue
 		}
-		done, err := n.m.DeletionDone(n.replica(), request.end)
+		done, err := n.replicas.DeletionDone(n.replica(), request.end)
 		switch {
 		case err != nil:
 		case !done:

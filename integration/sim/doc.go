@@ -16,15 +16,17 @@
 //   - In some it is tiered: leaders upload to a store, and replicas delete what was uploaded (tier.go).
 //   - In some, disks go back to earlier copies, and the metadata forks (rollback.go).
 //   - After every step, the shadow, which knows all that was committed and acknowledged, is compared with all replicas
-//     (shadow.go). docs/develop/ack-paths.md lists the invariants.
+//     (shadow.go). That file lists the invariants, and docs/develop/ack-paths.md the code that keeps them.
 //   - At the end all faults stop. Then the partition must be led, all logs equal and all replicas certified within a bound
 //     (heal.go).
 //
 // A schedule of transactions joins three worlds: __transaction_state with the shipped coordinator, and two partitions that producers
 // write to (txn_cluster.go, txn_schedule.go). Its invariants are in txn_invariants.go.
 //
-// Besides random schedules there are written ones (script.go): the adversarial scenarios of the protocol, TestS01 and following, and
-// planned changes of leaders. operations_test.go simulates balances and decommissions of many partitions, without logs.
+// Besides random schedules there are written ones (script.go): the adversarial scenarios of the protocol, in scenario_*_test.go, and
+// planned changes of leaders. The number in a name such as TestS42_… only serves to select and cite the test.
+//
+// operations_test.go simulates balances and decommissions of many partitions, without logs.
 // shares_test.go simulates the leaders and the coordinator of a share group. promise_test.go checks the statements of fsm/promise.
 //
 // Never decide here what the code under test decides: a copy would hide its faults.

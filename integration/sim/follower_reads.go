@@ -33,11 +33,13 @@ func followerReadProfiles() []Profile {
 	expect := []string{"follower served records", "redirected to a follower", "redirected to the leader", "unsafe election", "kill"}
 	return []Profile{
 		{Name: "follower reads", Nodes: 4, Replicas: 3, followerReads: true, Steps: 900,
-			Weights: with(map[Action]int{rackRead: 150, Kill: 2, Power: 3, Fence: 5, Election: 6, Unclean: 6, RaiseStart: 8, Move: 4, Lag: 6,
+			Weights: baseWeightsWith(map[Action]int{rackRead: 150, Kill: 2, Power: 3, Fence: 5, Election: 6, Unclean: 6, RaiseStart: 8, Move: 4,
+				Lag:   6,
 				Flush: 80, Time: 20}),
 			Expect: append([]string{"move finished", "log start"}, expect...)},
 		{Name: "compacted follower reads", Nodes: 3, Replicas: 3, followerReads: true, Compact: true, Steps: 700,
-			Weights: with(map[Action]int{rackRead: 100, Read: 80, Clean: 40, Kill: 2, Power: 3, Fence: 5, Election: 6, Unclean: 3, Copy: 4,
+			Weights: baseWeightsWith(map[Action]int{rackRead: 100, Read: 80, Clean: 40, Kill: 2, Power: 3, Fence: 5, Election: 6, Unclean: 3,
+				Copy:    4,
 				Restore: 2, Flush: 80}),
 			Expect: append([]string{"cleaned", "read to the end", "follower served a transaction"}, expect...)},
 	}
@@ -54,7 +56,7 @@ type rackFetch struct {
 
 // rackResult is its outcome.
 type rackResult struct {
-	names      []int
+	recordIDs  []int
 	follower   bool  // a follower served it
 	redirectTo int32 // 0: no redirect
 	err        error
@@ -68,22 +70,22 @@ func (w *World) rackRead(n *node) {
 	}
 	start, end := p.Log().StartOffset(), p.Log().EndOffset()
 	q := rackFetch{near: n.id, offset: max(0, start-1+w.rng.Int64N(end-start+3)), committed: w.rng.IntN(2) == 0,
-		oneBatch: w.rng.IntN(4) == 0, epoch: pick(w.rng, record.NoEpoch, p.Record().LeaderEpoch, w.head().LeaderEpoch)}
+		oneBatch: w.rng.IntN(4) == 0, epoch: pick(w.rng, record.NoEpoch, p.Record().LeaderEpoch, w.partitionState().LeaderEpoch)}
 	if p.Leader() != nil {
-		q.near = w.any().id
+		q.near = w.randomNode().id
 	} else if q.offset%3 == 0 {
 		q.near = 0 // it has old metadata
 	}
 	w.fetchFromRack(n, q)
 }
 
-// fetchFromRack sends a fetch to a running node, and checks R1 to R3.
+// fetchFromRack sends a fetch to a running node, and checks the response against the three invariants above.
 func (w *World) fetchFromRack(n *node, q rackFetch) rackResult {
 	led, maxBytes := n.leader() != nil, int32(1<<20)
 	if q.oneBatch {
 		maxBytes = 1
 	}
-	res := n.m.Fetch(context.Background(), &partition.FetchRequest{
+	res := n.replicas.Fetch(context.Background(), &partition.FetchRequest{
 		ReplicaID: -1, BrokerEpoch: -1, Sequence: -1, Committed: q.committed, MaxBytes: 1 << 20, Rack: w.rackOf(q.near), Listener: listener,
 		AnyReplica: true,
 		Partitions: []partition.FetchPartition{{
@@ -109,17 +111,17 @@ func (w *World) fetchFromRack(n *node, q rackFetch) rackResult {
 		w.count("redirected to the leader")
 		r.redirectTo = a.ReadReplica
 	case led:
-		r.names = w.namesIn(n, a, q)
+		r.recordIDs = w.recordIDsIn(n, a, q)
 	default:
 		w.checkReadReplica(n, n.id, q)
-		if r.names = w.namesIn(n, a, q); len(r.names) > 0 {
+		if r.recordIDs = w.recordIDsIn(n, a, q); len(r.recordIDs) > 0 {
 			w.count("follower served records")
 		}
 	}
 	return r
 }
 
-// checkReadReplica checks R3 for a replica against the metadata of node n.
+// checkReadReplica checks that a read replica is in sync and certified in the metadata of node n (R3).
 func (w *World) checkReadReplica(n *node, id int32, q rackFetch) {
 	rec := n.replica().Record()
 	if !slices.Contains(rec.ISR, id) || !metadata.Trusted(rec, id, w.images[n.applied].Broker) {
@@ -130,48 +132,48 @@ func (w *World) checkReadReplica(n *node, id int32, q rackFetch) {
 	}
 }
 
-// namesIn returns the records that the consumer gets from a response, and checks R1.
-func (w *World) namesIn(n *node, a *partition.FetchPartitionResult, q rackFetch) (names []int) {
+// recordIDsIn returns the records that the consumer gets from a response, and checks that they are committed (R1).
+func (w *World) recordIDsIn(n *node, a *partition.FetchPartitionResult, q rackFetch) (recordIDs []int) {
 	// A node that has not applied an unsafe election holds records that were committed, and are not any more.
-	current := n.replica().Record().LossEpoch == w.head().LossEpoch
+	current := n.replica().Record().LossEpoch == w.partitionState().LossEpoch
 	_, err := walkBatches(a.Spans, q.offset, func(h *record.Header, rr *record.RecordReader) {
 		for rr.Next() {
 			at := rr.Record.Offset
-			name, written := w.shadow.written[epochOffset{h.LeaderEpoch, at}]
+			recordID, written := w.shadow.written[epochOffset{h.LeaderEpoch, at}]
 			if at < q.offset || !written {
 				continue
 			}
-			if current && (at >= int64(len(w.shadow.committed)) || w.shadow.committed[at] != entry{h.LeaderEpoch, name}) {
-				w.fail("R1: node %d serves record %d of epoch %d at %d, which is not committed", n.id, name, h.LeaderEpoch, at)
+			if current && (at >= int64(len(w.shadow.committed)) || w.shadow.committed[at] != entry{h.LeaderEpoch, recordID}) {
+				w.fail("R1: node %d serves record %d of epoch %d at %d, which is not committed", n.id, recordID, h.LeaderEpoch, at)
 			}
 			if !h.IsControl() {
-				names = append(names, name)
+				recordIDs = append(recordIDs, recordID)
 			}
 		}
 	})
 	if err == nil && q.committed && w.Profile.Compact {
-		names = nil
-		_, err = w.eachVisible(a, q.offset, func(x stored) {
+		recordIDs = nil
+		_, err = w.eachVisible(a, q.offset, func(x txnAwareRecord) {
 			w.checkDecided(n, x)
-			names = append(names, x.name)
+			recordIDs = append(recordIDs, x.recordID)
 		})
 	}
 	if err != nil {
 		w.fail("a consumer cannot read at %d of node %d: %v", q.offset, n.id, err)
 	}
-	return names
+	return recordIDs
 }
 
 // checkDecided checks that a record which a read_committed consumer gets belongs to no open or aborted transaction.
-func (w *World) checkDecided(n *node, x stored) {
-	t := w.txns.of(x.name)
+func (w *World) checkDecided(n *node, x txnAwareRecord) {
+	t := w.txns.of(x.recordID)
 	if t == nil {
 		return
 	}
 	// An unsafe election may give up a marker that was committed.
-	decided := w.shadow.losses > 0 || slices.ContainsFunc(w.shadow.committed, func(e entry) bool { return e.name == t.marker() })
+	decided := w.shadow.unsafeElections > 0 || slices.ContainsFunc(w.shadow.committed, func(e entry) bool { return e.recordID == t.marker() })
 	if !t.commit || !decided {
-		w.fail("R1: node %d serves record %d at %d, whose transaction is not committed", n.id, x.name, x.offset)
+		w.fail("R1: node %d serves record %d at %d, whose transaction is not committed", n.id, x.recordID, x.offset)
 	}
 	if n.leader() == nil {
 		w.count("follower served a transaction")

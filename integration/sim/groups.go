@@ -16,7 +16,7 @@ import (
 // This file is about consumer groups. The partition belongs to __consumer_offsets, and whoever leads it coordinates the groups: the
 // shards of cluster/coordinator run on the simulated replicas. Consumers commit, fetch and delete offsets, members join, and all of them
 // contact any node that believes it is the coordinator. Three rules hold. G1: no response is older than an acknowledged commit or an
-// earlier response. G2: every request is answered. G3: the groups are the same by the log of every replica.
+// earlier response. G2: every request gets a response. G3: every replica's log holds the same group state.
 
 // groups are the clients.
 type groups struct {
@@ -24,64 +24,67 @@ type groups struct {
 	members   []*member
 	readers   []*subscriber
 	image     *metadata.Image // what the readers may read
-	open      []*request      // without an answer
+	open      []*groupRequest // without a response
 }
 
 func newGroups() (g groups) {
-	g.image = readable(2)
+	g.image = subscribedTopicImage(2)
 	for i := range 3 {
-		g.consumers = append(g.consumers, &consumer{group: "g" + strconv.Itoa(i), may: []int64{record.NoOffset}})
+		g.consumers = append(g.consumers, &consumer{group: "g" + strconv.Itoa(i), possibleOffsets: []int64{record.NoOffset}})
 		g.members = append(g.members, &member{})
 		g.readers = append(g.readers, &subscriber{id: "r" + strconv.Itoa(i)})
 	}
 	return g
 }
 
-// request is on its way to a shard, or in it.
-type request struct {
-	call      *coordinator.Call
-	to        *node
-	be        int64
-	shard     *coordinator.Shard
-	losses    int // unsafe elections when it was sent
-	gone      bool
-	responded bool
+// groupRequest is on its way to a shard, or in it.
+type groupRequest struct {
+	call            *coordinator.Call
+	to              *node
+	brokerEpoch     int64
+	shard           *coordinator.Shard
+	unsafeElections int // unsafe elections when it was sent
+	abandoned       bool
+	responded       bool
 }
 
 // consumer commits offsets in one partition for a group of its own. It has one request open at a time.
 type consumer struct {
-	group string
-	sent  int64   // the newest offset
-	may   []int64 // what may be committed: an offset that surely is, or was, and then everything that was sent since; NoOffset: deleted
-	lost  bool    // an unsafe election may have taken anything since
-	open  *request
+	group           string
+	sent            int64   // the newest offset
+	possibleOffsets []int64 // the last offset known to be committed, then all that were sent since; NoOffset: deleted
+	lost            bool    // an unsafe election may have taken anything since
+	open            *groupRequest
 }
 
-// member takes part in one group with the others. Only that it is answered counts.
+// member takes part in one group with the others. The checks only require that it gets responses.
 type member struct {
 	id         string
 	generation int32
 	synced     bool
-	open       *request // the newest; it may ask again without waiting
+	open       *groupRequest // the newest; it may send another without waiting
 }
 
-// waits reports whether a client still wants the response.
-func (r *request) waits() bool { return r != nil && !r.gone && !r.responded }
+// awaitsResponse reports whether a client still wants the response.
+func (r *groupRequest) awaitsResponse() bool { return r != nil && !r.abandoned && !r.responded }
 
-// post sends a request to the coordinator of a node. newest is where its client keeps it; onResponse is called if it is still there.
-func (w *World) post(n *node, newest **request, req kmsg.Request, name string, onResponse func(*request, kmsg.Response)) {
-	r := &request{to: n, be: n.be, shard: n.groups.shard, losses: w.shadow.losses}
+// sendToCoordinator sends a request to the coordinator of a node. newest is where its client keeps it; onResponse is called if it is still
+// there.
+func (w *World) sendToCoordinator(
+	n *node, newest **groupRequest, req kmsg.Request, name string, onResponse func(*groupRequest, kmsg.Response),
+) {
+	r := &groupRequest{to: n, brokerEpoch: n.brokerEpoch, shard: n.groups.shard, unsafeElections: w.shadow.unsafeElections}
 	*newest = r
 	w.groups.open = append(w.groups.open, r)
 	r.call = &coordinator.Call{
-		Question: group.RequestContext{Request: req, ClientID: "c", Host: "h"}, Group: name, Gone: func() bool { return r.gone },
+		Question: group.RequestContext{Request: req, ClientID: "c", Host: "h"}, Group: name, Gone: func() bool { return r.abandoned },
 		Answer: func(resp kmsg.Response) {
 			if r.responded {
 				w.fail("a %T is answered twice", req)
 			}
 			r.responded = true
-			w.groups.open = slices.DeleteFunc(w.groups.open, func(x *request) bool { return x == r })
-			if !r.gone && *newest == r {
+			w.groups.open = slices.DeleteFunc(w.groups.open, func(x *groupRequest) bool { return x == r })
+			if !r.abandoned && *newest == r {
 				onResponse(r, resp)
 			}
 		},
@@ -89,12 +92,12 @@ func (w *World) post(n *node, newest **request, req kmsg.Request, name string, o
 	r.shard.Post(r.call)
 }
 
-// giveUp closes the connection of a request.
-func (w *World) giveUp(r *request) {
-	if r.waits() {
+// abandonRequest closes the connection of a request.
+func (w *World) abandonRequest(r *groupRequest) {
+	if r.awaitsResponse() {
 		w.count("given up")
-		r.gone = true
-		w.groups.open = slices.DeleteFunc(w.groups.open, func(x *request) bool { return x == r })
+		r.abandoned = true
+		w.groups.open = slices.DeleteFunc(w.groups.open, func(x *groupRequest) bool { return x == r })
 		r.shard.Abandon(r.call)
 	}
 }
@@ -112,24 +115,24 @@ func (w *World) sendGroupRequest() {
 	}
 	n := pick(w.rng, known...)
 	if w.rng.IntN(4) == 0 {
-		w.heartbeat(n, w.groups.readers[w.rng.IntN(len(w.groups.readers))])
+		w.consumerHeartbeat(n, w.groups.readers[w.rng.IntN(len(w.groups.readers))])
 		return
 	}
 	if w.rng.IntN(60) == 0 {
-		w.grow()
+		w.addPartitions()
 	}
 	if w.rng.IntN(3) == 0 {
 		w.stepMember(n, w.groups.members[w.rng.IntN(len(w.groups.members))])
 		return
 	}
 	c := w.groups.consumers[w.rng.IntN(len(w.groups.consumers))]
-	if c.open.waits() && w.rng.IntN(6) > 0 {
+	if c.open.awaitsResponse() && w.rng.IntN(6) > 0 {
 		return
 	}
-	w.giveUp(c.open)
+	w.abandonRequest(c.open)
 	switch w.rng.IntN(10) {
 	case 0:
-		w.forget(n, c)
+		w.deleteOffsets(n, c)
 	case 1, 2, 3, 4:
 		w.fetchOffset(n, c)
 	default:
@@ -140,12 +143,12 @@ func (w *World) sendGroupRequest() {
 // commitOffset commits the next offset.
 func (w *World) commitOffset(n *node, c *consumer) {
 	c.sent++
-	c.may = append(c.may, c.sent)
+	c.possibleOffsets = append(c.possibleOffsets, c.sent)
 	req := &kmsg.OffsetCommitRequest{Version: 9, Group: c.group, Generation: -1, Topics: []kmsg.OffsetCommitRequestTopic{
 		{Topic: "t", Partitions: []kmsg.OffsetCommitRequestTopicPartition{{Offset: c.sent}}},
 	}}
 	offset := c.sent
-	w.post(n, &c.open, req, c.group, func(r *request, resp kmsg.Response) {
+	w.sendToCoordinator(n, &c.open, req, c.group, func(r *groupRequest, resp kmsg.Response) {
 		if resp.(*kmsg.OffsetCommitResponse).Topics[0].Partitions[0].ErrorCode == 0 {
 			w.count("offset committed")
 			c.markCommitted(w, r, offset)
@@ -153,16 +156,16 @@ func (w *World) commitOffset(n *node, c *consumer) {
 	})
 }
 
-// forget deletes what the group has committed, and sometimes the group.
-func (w *World) forget(n *node, c *consumer) {
-	c.may = append(c.may, record.NoOffset)
+// deleteOffsets deletes what the group has committed, and sometimes the group.
+func (w *World) deleteOffsets(n *node, c *consumer) {
+	c.possibleOffsets = append(c.possibleOffsets, record.NoOffset)
 	var req kmsg.Request = &kmsg.DeleteGroupsRequest{Version: 2, Groups: []string{c.group}}
 	if w.rng.IntN(2) == 0 {
 		req = &kmsg.OffsetDeleteRequest{Group: c.group, Topics: []kmsg.OffsetDeleteRequestTopic{
 			{Topic: "t", Partitions: []kmsg.OffsetDeleteRequestTopicPartition{{}}},
 		}}
 	}
-	w.post(n, &c.open, req, c.group, func(r *request, resp kmsg.Response) {
+	w.sendToCoordinator(n, &c.open, req, c.group, func(r *groupRequest, resp kmsg.Response) {
 		var code int16
 		switch x := resp.(type) {
 		case *kmsg.DeleteGroupsResponse:
@@ -188,7 +191,7 @@ func offsetFetch(group string) *kmsg.OffsetFetchRequest {
 
 // fetchOffset fetches the group's committed offset.
 func (w *World) fetchOffset(n *node, c *consumer) {
-	w.post(n, &c.open, offsetFetch(c.group), c.group, func(r *request, resp kmsg.Response) {
+	w.sendToCoordinator(n, &c.open, offsetFetch(c.group), c.group, func(r *groupRequest, resp kmsg.Response) {
 		if g := resp.(*kmsg.OffsetFetchResponse).Groups[0]; g.ErrorCode == 0 {
 			w.count("offset fetched")
 			c.checkFetchedOffset(w, r, g.Topics[0].Partitions[0].Offset)
@@ -197,32 +200,32 @@ func (w *World) fetchOffset(n *node, c *consumer) {
 }
 
 // markCommitted notes that what was sent last is committed.
-func (c *consumer) markCommitted(w *World, r *request, offset int64) {
-	if r.losses == w.shadow.losses {
-		c.may, c.lost = []int64{offset}, false
+func (c *consumer) markCommitted(w *World, r *groupRequest, offset int64) {
+	if r.unsafeElections == w.shadow.unsafeElections {
+		c.possibleOffsets, c.lost = []int64{offset}, false
 	}
 }
 
 // checkFetchedOffset checks an OffsetFetch response. The offset counts as committed: later responses must not be older.
-func (c *consumer) checkFetchedOffset(w *World, r *request, offset int64) {
-	if r.losses != w.shadow.losses {
+func (c *consumer) checkFetchedOffset(w *World, r *groupRequest, offset int64) {
+	if r.unsafeElections != w.shadow.unsafeElections {
 		return
 	}
-	i := slices.Index(c.may, offset)
+	i := slices.Index(c.possibleOffsets, offset)
 	if i < 0 && !c.lost {
-		w.fail("G1: node %d says that group %s has committed %d, it may be %v", r.to.id, c.group, offset, c.may)
+		w.fail("G1: node %d says that group %s has committed %d, it may be %v", r.to.id, c.group, offset, c.possibleOffsets)
 	}
-	c.may = c.may[max(0, i):]
+	c.possibleOffsets = c.possibleOffsets[max(0, i):]
 }
 
 // stepMember lets a member do what it has to do next, with mistakes.
 func (w *World) stepMember(n *node, m *member) {
 	const name = "members"
-	if m.open.waits() && w.rng.IntN(20) > 0 {
+	if m.open.awaitsResponse() && w.rng.IntN(20) > 0 {
 		return
 	}
 	if w.rng.IntN(2) == 0 {
-		w.giveUp(m.open)
+		w.abandonRequest(m.open)
 	}
 	var req kmsg.Request
 	switch {
@@ -238,7 +241,7 @@ func (w *World) stepMember(n *node, m *member) {
 	default:
 		req = &kmsg.HeartbeatRequest{Version: 2, Group: name, MemberID: m.id, Generation: m.generation}
 	}
-	w.post(n, &m.open, req, name, func(_ *request, resp kmsg.Response) {
+	w.sendToCoordinator(n, &m.open, req, name, func(_ *groupRequest, resp kmsg.Response) {
 		code := int16(0)
 		switch x := resp.(type) {
 		case *kmsg.JoinGroupResponse:
@@ -267,8 +270,8 @@ func (w *World) stepMember(n *node, m *member) {
 
 // closeConnections closes the connections to a process that has exited.
 func (g *groups) closeConnections(n *node) {
-	g.open = slices.DeleteFunc(g.open, func(r *request) bool {
-		r.gone = r.gone || r.to == n
+	g.open = slices.DeleteFunc(g.open, func(r *groupRequest) bool {
+		r.abandoned = r.abandoned || r.to == n
 		return r.to == n
 	})
 }

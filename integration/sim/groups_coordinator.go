@@ -16,29 +16,29 @@ import (
 
 // This file runs the shards of the group coordinator on the simulated replicas.
 
-// coordination is the group coordinator of one process, as coordinator.Coordinator runs it, without its goroutines.
-type coordination struct {
+// groupCoordinator is the group coordinator of one process, as coordinator.Coordinator runs it, without its goroutines.
+type groupCoordinator struct {
 	opt   coordinator.Options
 	shard *coordinator.Shard   // of the newest leadership; nil: this node does not lead
 	ended []*coordinator.Shard // earlier shards, until all their pending requests have a response
 	busy  bool                 // one is at work
 }
 
-// coordination makes the coordinator of a process that is about to start.
-func (w *World) coordination(n *node) *coordination {
-	return &coordination{opt: coordinator.Options{
-		Log: &groupLog{n, n.be}, Group: group.DefaultOptions(), CommitTimeout: 5 * time.Second, Now: w.clock, Wall: w.clock,
+// newGroupCoordinator makes the coordinator of a process that is about to start.
+func (w *World) newGroupCoordinator(n *node) *groupCoordinator {
+	return &groupCoordinator{opt: coordinator.Options{
+		Log: &groupLog{n, n.brokerEpoch}, Group: group.DefaultOptions(), CommitTimeout: 5 * time.Second, Now: w.clock, Wall: w.clock,
 		Image: func() *metadata.Image { return w.groups.image }, Logger: slog.New(slog.DiscardHandler),
 		Exists: func(record.TopicID) bool { return true },
 		// The session of a node that is really deposed has ended: that is what broker.holdsLeaderLease proves.
 		Sure: func(_ record.PartitionID, epoch int32) bool {
-			return n.current() && w.head().Leader == n.id && w.head().LeaderEpoch == epoch
+			return n.isRegistered() && w.partitionState().Leader == n.id && w.partitionState().LeaderEpoch == epoch
 		},
 	}}
 }
 
-// led is replica.Options.OnLeadership.
-func (n *node) led(l replica.Leadership) {
+// onLeadership is replica.Options.OnLeadership.
+func (n *node) onLeadership(l replica.Leadership) {
 	g := n.groups
 	if l.Change == replica.Continued {
 		n.w.count("leadership continued")
@@ -56,8 +56,8 @@ func (n *node) led(l replica.Leadership) {
 
 // groupLog is the replicas as a shard sees them. Nothing blocks: a wait ends at once, as if its time was over.
 type groupLog struct {
-	n  *node
-	be int64
+	n           *node
+	brokerEpoch int64
 }
 
 // expired is the context of calls that must not wait.
@@ -67,13 +67,13 @@ var expired = func() context.Context {
 	return ctx
 }()
 
-func (l *groupLog) alive() bool { return l.n.up() && l.n.be == l.be }
+func (l *groupLog) alive() bool { return l.n.up() && l.n.brokerEpoch == l.brokerEpoch }
 
 func (l *groupLog) MayAppend(id record.PartitionID, epoch int32) error {
 	if !l.alive() {
 		return partition.ErrNotLeader
 	}
-	return l.n.m.MayAppend(id, epoch)
+	return l.n.replicas.MayAppend(id, epoch)
 }
 
 func (l *groupLog) Append(_ context.Context, id record.PartitionID, epoch int32, batch []byte, committed func(error)) error {
@@ -85,11 +85,11 @@ func (l *groupLog) Append(_ context.Context, id record.PartitionID, epoch int32,
 	if at != nil {
 		end = at.Log().EndOffset()
 	}
-	err := l.n.m.Append(expired, id, epoch, batch, committed)
+	err := l.n.replicas.Append(expired, id, epoch, batch, committed)
 	if at != nil {
 		for off := end; off < at.Log().EndOffset(); off++ {
-			w.clients.names++
-			w.shadow.written[epochOffset{at.Log().EpochAt(off), off}] = w.clients.names
+			w.clients.lastRecordID++
+			w.shadow.written[epochOffset{at.Log().EpochAt(off), off}] = w.clients.lastRecordID
 		}
 	}
 	if err == nil {
@@ -104,7 +104,7 @@ func (l *groupLog) Replay(_ context.Context, id record.PartitionID, epoch int32,
 		return partition.ErrNotLeader
 	}
 	w := l.n.w
-	err := l.n.m.Replay(expired, id, epoch, func(h *record.Header, batch []byte) error {
+	err := l.n.replicas.Replay(expired, id, epoch, func(h *record.Header, batch []byte) error {
 		if !w.healing && !w.Profile.Scripted && w.rng.IntN(6) == 0 {
 			w.step(pick(w.rng, Ask, Deliver, Deliver, Replay, Control, Clean, Group))
 			w.check()
@@ -135,7 +135,7 @@ func (w *World) coordinate() {
 	var with []*node
 	for _, n := range w.nodes {
 		if n.up() && !n.groups.busy && !called && n.lag != oldLeadership && w.rng.IntN(2) == 0 {
-			called = n.m.CallStep()
+			called = n.replicas.CallStep()
 		}
 		if len(n.shards()) > 0 {
 			with = append(with, n)
@@ -148,11 +148,11 @@ func (w *World) coordinate() {
 	if n.replica() != nil && n.replica().Paused() && w.rng.IntN(2) == 0 {
 		return // its append waits for the end of a handover
 	}
-	w.advance(n, pick(w.rng, n.shards()...))
+	w.stepShard(n, pick(w.rng, n.shards()...))
 }
 
-// advance lets a shard take a step.
-func (w *World) advance(n *node, s *coordinator.Shard) {
+// stepShard lets a shard take a step.
+func (w *World) stepShard(n *node, s *coordinator.Shard) {
 	g := n.groups
 	g.busy = true
 	_, alive := s.Step(context.Background())
@@ -165,16 +165,16 @@ func (w *World) advance(n *node, s *coordinator.Shard) {
 	}
 }
 
-// work lets a node's coordinator do all that it has to do.
-func (n *node) work() {
+// runCoordinator lets a node's coordinator do all that it has to do.
+func (n *node) runCoordinator() {
 	if !n.up() || n.groups == nil {
 		return
 	}
-	for (n.lag != oldLeadership || n.w.healing) && n.m.CallStep() {
+	for (n.lag != oldLeadership || n.w.healing) && n.replicas.CallStep() {
 	}
 	for _, s := range n.shards() {
 		if n.up() && (n.replica() == nil || !n.replica().Paused()) {
-			n.w.advance(n, s)
+			n.w.stepShard(n, s)
 		}
 	}
 }

@@ -5,8 +5,8 @@ import (
 	"cordwood/logstore/record"
 )
 
-// settleGroups checks at the end that every request is answered, that the coordinator returns what was committed, and that each replica
-// says the same of every group.
+// settleGroups checks at the end that every request has a response, that the coordinator returns what was committed, and that each replica
+// holds the same state of every group.
 func (w *World) settleGroups(dead []int32) {
 	until := func(what string, done func() bool) {
 		for round := 0; !done(); round++ {
@@ -16,11 +16,11 @@ func (w *World) settleGroups(dead []int32) {
 			w.runHealthy(dead)
 		}
 	}
-	until("every request is answered", func() bool { return len(w.groups.open) == 0 })
+	until("every request has a response", func() bool { return len(w.groups.open) == 0 })
 	for range 4 {
 		w.now = w.now.Add(deleteRetention)
 		for _, n := range w.nodes {
-			w.clean(n)
+			w.compact(n)
 		}
 		w.runHealthy(dead)
 	}
@@ -28,7 +28,8 @@ func (w *World) settleGroups(dead []int32) {
 		fetched := w.Counts["offset fetched"]
 		until("group "+c.group+" gets its offset", func() bool {
 			for _, n := range w.nodes {
-				if n.id == w.head().Leader && !c.open.waits() && n.up() && n.groups.shard != nil && w.Counts["offset fetched"] == fetched {
+				coordinates := n.id == w.partitionState().Leader && n.up() && n.groups.shard != nil
+				if coordinates && !c.open.awaitsResponse() && w.Counts["offset fetched"] == fetched {
 					w.fetchOffset(n, c)
 				}
 			}
@@ -39,16 +40,16 @@ func (w *World) settleGroups(dead []int32) {
 	w.compareGroups()
 }
 
-// compareGroups compares what the replicas' logs say of the groups: compaction has left different records in each.
+// compareGroups compares the group state in the replicas' logs: compaction has left different records in each.
 func (w *World) compareGroups() {
 	var want []group.Standing
-	for i, id := range w.head().Replicas {
+	for i, id := range w.partitionState().Replicas {
 		if !w.node(id).up() {
 			continue
 		}
 		core := group.NewShard(group.DefaultOptions())
 		var rr record.RecordReader
-		err := w.log(id).Replay(w.end(id), func(h *record.Header, batch []byte) error {
+		err := w.log(id).Replay(w.logEnd(id), func(h *record.Header, batch []byte) error {
 			if h.IsControl() {
 				return nil
 			}

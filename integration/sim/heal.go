@@ -28,7 +28,7 @@ func (w *World) heal() {
 			switch {
 			case w.Profile.Compact:
 				w.compareValues()
-				w.cleanAll(dead)
+				w.compactHealed(dead)
 			case w.Profile.Groups:
 				w.settleGroups(dead)
 			case w.Profile.imports:
@@ -36,7 +36,7 @@ func (w *World) heal() {
 			case w.Profile.tiered:
 				w.compareTiered()
 			default:
-				w.compare()
+				w.compareLogs()
 			}
 			w.count("healed")
 			return
@@ -55,7 +55,7 @@ func (w *World) endFaults() (dead []int32) {
 			w.deliver(0)
 			continue
 		}
-		w.lose(0)
+		w.dropMessage(0)
 	}
 	w.check()
 	return w.leaveDown()
@@ -89,10 +89,10 @@ func (w *World) runHealthy(dead []int32) {
 		n.download()
 		n.repair()
 		n.tick()
-		n.work()
+		n.runCoordinator()
 		w.check()
 	}
-	w.control()
+	w.reconcile()
 	w.drain()
 }
 
@@ -107,16 +107,16 @@ func (w *World) drain() {
 // leaveDown crashes up to a minority of the replicas forever, in some schedules, if the partition can be led safely without
 // them.
 func (w *World) leaveDown() (dead []int32) {
-	p := w.head()
+	p := w.partitionState()
 	if w.Profile.Scripted || w.Profile.rollbacks {
 		return nil
 	}
-	if w.rng.IntN(3) > 0 || p.Change() != metadata.NoChange || p.Rule != metadata.RuleQuorum || w.Profile.rots() {
+	if w.rng.IntN(3) > 0 || p.Change() != metadata.NoChange || p.Rule != metadata.RuleQuorum || w.Profile.damagesDisks() {
 		return nil
 	}
-	forgot := slices.ContainsFunc(w.nodes, func(n *node) bool { return n.lost || n.older })
+	forgot := slices.ContainsFunc(w.nodes, func(n *node) bool { return n.lostUnsynced || n.hasOlderDisk })
 	neededCopies := max(int(p.MinISR), int(w.image().TopicByID(w.id.Topic).MinAcks()))
-	if w.untrusted(p) > 0 || forgot || neededCopies > len(p.Replicas)/2+1 {
+	if w.countUntrusted(p) > 0 || forgot || neededCopies > len(p.Replicas)/2+1 {
 		return nil
 	}
 	dead = slices.Clone(p.Replicas)
@@ -134,7 +134,7 @@ func (w *World) leaveDown() (dead []int32) {
 
 // healed reports whether the running nodes have nothing left to do.
 func (w *World) healed() bool {
-	p := w.head()
+	p := w.partitionState()
 	if p.Leader == metadata.NoNode || len(w.net) > 0 {
 		return false
 	}
@@ -167,19 +167,19 @@ func (w *World) healed() bool {
 func (w *World) scrubbed() bool {
 	intact := true
 	for _, n := range w.nodes {
-		if w.Profile.rots() && !n.scrub() {
+		if w.Profile.damagesDisks() && !n.scrub() {
 			intact = false
 		}
 	}
 	return intact
 }
 
-// compare checks I4 at the end, and that no acknowledged record is lost.
-func (w *World) compare() {
-	p := w.head()
+// compareLogs checks at the end that all logs match (I4) and their epochs never fall (I5), and that no acknowledged record is lost.
+func (w *World) compareLogs() {
+	p := w.partitionState()
 	l := w.node(p.Leader).replica().Log()
 	start := l.StartOffset()
-	want, err := read(l, start, l.EndOffset())
+	want, err := readEntries(l, start, l.EndOffset())
 	if err != nil {
 		w.fail("node %d cannot read its log: %v", p.Leader, err)
 	}
@@ -189,7 +189,7 @@ func (w *World) compare() {
 			continue
 		}
 		from := max(start, n.replica().Log().StartOffset())
-		have, err := read(n.replica().Log(), from, l.EndOffset())
+		have, err := readEntries(n.replica().Log(), from, l.EndOffset())
 		if err != nil {
 			w.fail("node %d cannot read its log: %v", id, err)
 		}
@@ -202,14 +202,14 @@ func (w *World) compare() {
 		if i > 0 && e.epoch < want[i-1].epoch {
 			w.fail("I5: epoch %d follows %d at %d", e.epoch, want[i-1].epoch, start+int64(i))
 		}
-		if e.name >= 0 && seen[e.name] {
-			w.fail("record %d is there twice", e.name)
+		if e.recordID >= 0 && seen[e.recordID] {
+			w.fail("record %d is there twice", e.recordID)
 		}
-		seen[e.name] = true
+		seen[e.recordID] = true
 	}
-	for off, name := range w.shadow.acked {
-		if off >= start && !w.givenUp(off, l.EpochAt(off)) && (off >= start+int64(len(want)) || want[off-start].name != name) {
-			w.fail("acknowledged record %d at %d is lost", name, off)
+	for off, recordID := range w.shadow.acked {
+		if off >= start && !w.givenUp(off, l.EpochAt(off)) && (off >= start+int64(len(want)) || want[off-start].recordID != recordID) {
+			w.fail("acknowledged record %d at %d is lost", recordID, off)
 		}
 	}
 }

@@ -34,7 +34,7 @@ const sourceOffsets = 30
 // imports is the source's log and its importers.
 type imports struct {
 	source    [][]byte      // contiguous batches, with fillers in the gaps
-	names     map[int64]int // of its records, by offset
+	recordIDs map[int64]int // of its records, by offset
 	commitAt  map[int]int64 // by record: the offset that makes it visible to read_committed; absent if none does
 	end       int64
 	importers [2]importer
@@ -49,7 +49,8 @@ type importer struct {
 
 func importProfile() Profile {
 	return Profile{Name: "import", Nodes: 4, Replicas: 3, Steps: 1200, imports: true,
-		Weights: with(map[Action]int{importBatches: 150, claimImport: 3, promoteImport: 2, importStart: 40, RaiseStart: 2, Produce: 50, Read: 30,
+		Weights: baseWeightsWith(map[Action]int{importBatches: 150, claimImport: 3, promoteImport: 2, importStart: 40, RaiseStart: 2,
+			Produce: 50, Read: 30,
 			Rule: 5, Lag: 8, Election: 6, Unclean: 25, Fence: 8, Kill: 4, Power: 3, Stop: 1, Flush: 100, Move: 4, Cancel: 2,
 			Durability: 2}),
 		Expect: []string{"imported", "import at another offset", "importer fenced", "import after promotion", "read-only", "promoted",
@@ -59,7 +60,7 @@ func importProfile() Profile {
 // drawSource builds a log with gaps, an idempotent producer and interleaved transactions, of which the last stays open.
 func (w *World) drawSource() {
 	s := &w.imports
-	s.names, s.commitAt, s.written = map[int64]int{}, map[int]int64{}, map[epochOffset]bool{}
+	s.recordIDs, s.commitAt, s.written = map[int64]int{}, map[int]int64{}, map[epochOffset]bool{}
 	s.importers = [2]importer{{epoch: 1}, {epoch: 1}}
 	open := map[int64][]int{}
 	add := func(batch []byte) {
@@ -68,18 +69,18 @@ func (w *World) drawSource() {
 		s.source, s.end = append(s.source, batch), h.EndOffset()
 	}
 	data := func(producer int64, transactional bool) {
-		names := w.fresh()
-		plain := w.newBatch(names...)
+		recordIDs := w.newRecordIDs()
+		plain := w.newBatch(recordIDs...)
 		h, _ := record.ParseHeader(plain)
 		h.ProducerID, h.ProducerEpoch, h.BaseSequence = producer, int16(w.rng.IntN(2)), 0 // an import checks no sequence
-		for i, name := range names {
-			if s.names[s.end+int64(i)] = name; !transactional {
-				s.commitAt[name] = s.end
+		for i, recordID := range recordIDs {
+			if s.recordIDs[s.end+int64(i)] = recordID; !transactional {
+				s.commitAt[recordID] = s.end
 			}
 		}
 		if transactional {
 			h.Attributes |= record.AttrTransactional
-			open[producer] = append(open[producer], names...)
+			open[producer] = append(open[producer], recordIDs...)
 		}
 		add(record.AppendBatch(nil, h, plain[record.HeaderSize:]))
 	}
@@ -89,9 +90,9 @@ func (w *World) drawSource() {
 			add(record.NewFiller(s.end, s.end+w.rng.Int64N(3), 0))
 		case 1:
 			m := record.EndMarker{ProducerID: producer, Commit: w.rng.IntN(2) == 0, CoordinatorEpoch: 5, Timestamp: epochMilli}
-			for _, name := range open[producer] {
+			for _, recordID := range open[producer] {
 				if m.Commit {
-					s.commitAt[name] = s.end
+					s.commitAt[recordID] = s.end
 				}
 			}
 			delete(open, producer)
@@ -110,16 +111,16 @@ func (w *World) stepImport(a Action, n *node) {
 	case importBatches:
 		w.sendImport(n, c, w.rng.IntN(3))
 	case claimImport:
-		w.claim(c)
+		w.claimImport(c)
 	case promoteImport:
-		w.send(&message{what: string(a), cmd: w.promotion(c)})
+		w.send(&message{kind: string(a), cmd: w.promotion(c)})
 	case importStart:
 		w.raiseImportedStart(n, c)
 	}
 }
 
-func (w *World) claim(c *importer) {
-	epoch := w.head().ImportEpoch
+func (w *World) claimImport(c *importer) {
+	epoch := w.partitionState().ImportEpoch
 	if w.apply(&metadata.ClaimImports{Topics: []metadata.ImportRef{{Topic: w.id.Topic, Epoch: epoch}}}).Err == nil {
 		c.epoch = epoch + 1
 	}
@@ -129,7 +130,7 @@ func (w *World) promotion(c *importer) *metadata.PromoteImports {
 	return &metadata.PromoteImports{Topics: []metadata.ImportRef{{Topic: w.id.Topic, Epoch: c.epoch}}, Time: w.now.UnixMilli()}
 }
 
-// checkPromotion checks M2 for a command that has changed the partition record.
+// checkPromotion checks, for a command that has changed the partition's state, that only the current importer promotes (M2).
 func (w *World) checkPromotion(cmd metadata.Command, old, p *metadata.Partition) {
 	promote, ok := cmd.(*metadata.PromoteImports)
 	if !ok {
@@ -143,7 +144,7 @@ func (w *World) checkPromotion(cmd metadata.Command, old, p *metadata.Partition)
 }
 
 // sendImport sends the importer's next batches to a node that considers itself the leader. It returns nil if it sent nothing.
-func (w *World) sendImport(n *node, c *importer, batches int) *sent {
+func (w *World) sendImport(n *node, c *importer, batches int) *produceCall {
 	l, p := n.leader(), n.replica()
 	if l == nil || p.Paused() {
 		return nil
@@ -155,24 +156,25 @@ func (w *World) sendImport(n *node, c *importer, batches int) *sent {
 		}
 	}
 	epoch, expected, before, rec := l.Epoch(), c.end, p.Log().EndOffset(), p.Record()
-	s := &sent{to: n, be: n.be, acks: partition.AcksAll, epoch: epoch}
-	s.pp = n.m.Produce(context.Background(), &partition.ProduceRequest{Acks: s.acks, Timeout: forever,
+	s := &produceCall{to: n, brokerEpoch: n.brokerEpoch, acks: partition.AcksAll, epoch: epoch}
+	s.pending = n.replicas.Produce(context.Background(), &partition.ProduceRequest{Acks: s.acks, Timeout: forever,
 		Partitions: []partition.ProducePartition{{ID: w.id, Records: records, Import: &partition.Import{Epoch: c.epoch, End: expected}}}})
 	after := p.Log().EndOffset()
 	w.note("importer %d expects %d at node %d: end %d to %d", c.epoch, expected, n.id, before, after)
 	if after > before {
 		if !rec.Importing() || rec.ImportEpoch != c.epoch {
-			w.fail("M2: node %d accepts importer %d; it knows import epoch %d, promoted in %d", n.id, c.epoch, rec.ImportEpoch, rec.PromotionEpoch)
+			w.fail("M2: node %d accepts importer %d; it knows import epoch %d, promoted in %d",
+				n.id, c.epoch, rec.ImportEpoch, rec.PromotionEpoch)
 		}
-		if c.end = after; !w.head().Importing() {
+		if c.end = after; !w.partitionState().Importing() {
 			w.count("import after promotion")
 		}
 	}
 	for offset := before; offset < after; offset++ {
 		source := expected + offset - before
 		w.imports.written[epochOffset{epoch, offset}] = true
-		if name, ok := w.imports.names[source]; ok {
-			w.shadow.written[epochOffset{epoch, offset}] = name
+		if recordID, ok := w.imports.recordIDs[source]; ok {
+			w.shadow.written[epochOffset{epoch, offset}] = recordID
 		}
 	}
 	acknowledges := expected + after - before
@@ -183,7 +185,7 @@ func (w *World) sendImport(n *node, c *importer, batches int) *sent {
 			w.count("import at another offset")
 		case errors.Is(r.Err, metadata.ErrImportFenced):
 			w.count("importer fenced")
-		case r.Err == nil && epoch >= w.shadow.givenUp && acknowledges > int64(len(w.shadow.committed)):
+		case r.Err == nil && epoch >= w.shadow.givenUpBelowEpoch && acknowledges > int64(len(w.shadow.committed)):
 			w.fail("M1: an import up to %d is acknowledged, the committed log ends at %d", acknowledges, len(w.shadow.committed))
 		case r.Err == nil:
 			w.count("imported")
@@ -215,22 +217,23 @@ func (w *World) raiseImportedStart(n *node, c *importer) {
 	}
 }
 
-// checkImported checks M1 and M2 for an offset that has just been committed.
+// checkImported checks that a newly committed offset matches the source (M1), and that no import follows a local record (M2).
 func (w *World) checkImported(offset int64, e entry) {
 	if !w.Profile.imports {
 		return
 	}
-	imported, below := w.imports.written[epochOffset{e.epoch, offset}], w.head().ImportedBelow()
-	want, isRecord := w.imports.names[offset]
+	imported, below := w.imports.written[epochOffset{e.epoch, offset}], w.partitionState().ImportedBelow()
+	want, isRecord := w.imports.recordIDs[offset]
 	switch {
 	case imported != (e.epoch < below):
 		w.fail("M2: offset %d of epoch %d is committed; imported: %v; imports end below epoch %d", offset, e.epoch, imported, below)
-	case imported && (isRecord != (e.name >= 0) || isRecord && e.name != want):
-		w.fail("M1: offset %d holds record %d, the source has %d", offset, e.name, want)
+	case imported && (isRecord != (e.recordID >= 0) || isRecord && e.recordID != want):
+		w.fail("M1: offset %d holds record %d, the source has %d", offset, e.recordID, want)
 	}
 }
 
-// checkImportState checks M4 and M5 on every replica.
+// checkImportState checks on every replica that imported producer state ends in time (M4), and that no leader ends an imported transaction
+// (M5).
 func (w *World) checkImportState() {
 	for _, n := range w.nodes {
 		p := n.replica()
@@ -249,7 +252,7 @@ func (w *World) checkImportState() {
 		if p.Leader() != nil && !p.Record().Importing() && p.Log().HasOpenTxns() {
 			w.fail("M4: node %d leads a promoted partition with an open transaction", n.id)
 		}
-		if p.Record() != nil && p.Record().Importing() && len(n.m.OpenTxns())+len(n.m.OldestTxns()) > 0 {
+		if p.Record() != nil && p.Record().Importing() && len(n.replicas.OpenTxns())+len(n.replicas.OldestTxns()) > 0 {
 			w.fail("M5: node %d would resolve an imported transaction, or report it as hanging", n.id)
 		}
 	}
@@ -266,9 +269,9 @@ func (w *World) holdsImportedTxn(log *logstore.Log, producer int64) bool {
 }
 
 // wroteLocally reports whether a log that has reached an epoch can hold local records.
-func (w *World) wroteLocally(epoch int32) bool { return epoch >= w.head().ImportedBelow() }
+func (w *World) wroteLocally(epoch int32) bool { return epoch >= w.partitionState().ImportedBelow() }
 
-// readImported checks M3 with a read_committed consumer that reads all that a leader serves.
+// readImported checks that a read_committed consumer gets exactly the committed imported records from a leader (M3).
 func (w *World) readImported(n *node) {
 	if n.leader() == nil {
 		return
@@ -278,11 +281,11 @@ func (w *World) readImported(n *node) {
 	importedAt := func(offset int64) bool { return w.imports.written[epochOffset{log.EpochAt(offset), offset}] }
 	var want, got []int
 	for offset := start; offset < stable; offset++ {
-		name := w.at(log, offset).name
-		at, commits := w.imports.commitAt[name]
-		if name >= 0 && (!importedAt(offset) || commits && at < log.EndOffset() && importedAt(max(at, offset))) {
-			want = append(want, name)
-		} else if name >= 0 && commits {
+		recordID := w.entryAt(log, offset).recordID
+		at, commits := w.imports.commitAt[recordID]
+		if recordID >= 0 && (!importedAt(offset) || commits && at < log.EndOffset() && importedAt(max(at, offset))) {
+			want = append(want, recordID)
+		} else if recordID >= 0 && commits {
 			w.count("imported transaction aborted")
 		}
 	}
@@ -305,7 +308,7 @@ func (w *World) readImported(n *node) {
 			var r record.RecordReader
 			for ok := !h.IsControl() && (i < 0 || !h.IsTransactional()) && r.Reset(&h, batches) == nil; ok && r.Next(); {
 				if r.Record.Offset >= at {
-					got = append(got, nameOf(r.Record.Value))
+					got = append(got, recordIDOf(r.Record.Value))
 				}
 			}
 			at, batches = h.EndOffset(), batches[h.Size():]
@@ -321,11 +324,11 @@ func (w *World) fetchImported(n *node, at int64) (batches []byte, aborted []part
 	defer res.Release()
 	a := res.Answers[0]
 	for _, s := range a.Spans {
-		piece := make([]byte, s.Len)
-		if _, err := s.Src.ReadAt(piece, s.Off); err != nil {
+		oneBatch := make([]byte, s.Len)
+		if _, err := s.Src.ReadAt(oneBatch, s.Off); err != nil {
 			return nil, nil, err
 		}
-		batches = append(batches, piece...)
+		batches = append(batches, oneBatch...)
 	}
 	if a.Err == nil && len(batches) == 0 {
 		w.fail("M3: a consumer is stuck at offset %d of node %d", at, n.id)
@@ -336,22 +339,22 @@ func (w *World) fetchImported(n *node, at int64) (batches []byte, aborted []part
 // finishImport runs in a healed cluster. If the topic is still read-only, an importer must be able to copy the rest and promote it.
 func (w *World) finishImport(dead []int32) {
 	c := &w.imports.importers[0]
-	w.claim(c)
-	for round := 0; w.head().Importing() || !w.healed(); round++ {
+	w.claimImport(c)
+	for round := 0; w.partitionState().Importing() || !w.healed(); round++ {
 		if round > healRounds {
 			w.fail("the import makes no progress:\n%s", w)
 		}
 		w.runHealthy(dead)
 		switch {
-		case !w.head().Importing() || !w.healed():
+		case !w.partitionState().Importing() || !w.healed():
 		case int64(len(w.shadow.committed)) == w.imports.end:
 			w.apply(w.promotion(c))
 		default:
-			w.sendImport(w.node(w.head().Leader), c, 5)
+			w.sendImport(w.node(w.partitionState().Leader), c, 5)
 		}
 	}
-	w.compare()
-	leader := w.node(w.head().Leader)
+	w.compareLogs()
+	leader := w.node(w.partitionState().Leader)
 	if log := leader.replica().Log(); log.LastStableOffset() != log.EndOffset() {
 		w.fail("M4: the last stable offset stays at %d, the log ends at %d", log.LastStableOffset(), log.EndOffset())
 	}

@@ -42,7 +42,7 @@ func buildMutants(t *testing.T, mutants []mutant.Mutant) map[string]string {
 		}
 	}
 	compile(t, s.overlay(t, dir), shared)
-	require.Equal(t, "PASS\n", output(t, slack, shared, "", "-test.run", directedTests), "the directed tests fail without a mutant")
+	require.Equal(t, "PASS\n", output(t, testTimeMargin, shared, "", "-test.run", directedTests), "the directed tests fail without a mutant")
 	return binaries
 }
 
@@ -105,7 +105,8 @@ func (f *sourceFile) tailCall(fn *ast.FuncDecl) string {
 	if fn.Type.Results == nil {
 		return fmt.Sprintf("func(%s) %s(%s); return", strings.Join(params, ", "), f.of(fn.Body), strings.Join(args, ", "))
 	}
-	return fmt.Sprintf("return func(%s) %s %s(%s)", strings.Join(params, ", "), f.of(fn.Type.Results), f.of(fn.Body), strings.Join(args, ", "))
+	return fmt.Sprintf("return func(%s) %s %s(%s)",
+		strings.Join(params, ", "), f.of(fn.Type.Results), f.of(fn.Body), strings.Join(args, ", "))
 }
 
 // add adds a mutant. It returns false, and adds nothing, if the mutant changes more than function bodies.

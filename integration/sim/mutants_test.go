@@ -26,8 +26,8 @@ var (
 	sampleFlag = flag.Int("sample", 0, "look for this many mutants alone, chosen by -from")
 )
 
-// inStructure are checks that cannot be dropped: there is no code in which they could fail.
-var inStructure = map[string]string{
+// structuralChecks are checks that cannot be dropped: there is no code in which they could fail.
+var structuralChecks = map[string]string{
 	"abortIndex":     "a fetch ends with its segment, and in a segment that was compacted no record belongs to a transaction any more",
 	"deleteOnReplay": "a node acts once, on the image at its registration, and never on an older record",
 }
@@ -85,7 +85,7 @@ func TestFindsEveryMutant(t *testing.T) {
 			mutants = append(mutants, m)
 		}
 	}
-	h := hunt{t: t, mutants: mutants, binaries: buildMutants(t, mutants), findings: make([]finding, len(mutants))}
+	h := mutantSearch{t: t, mutants: mutants, binaries: buildMutants(t, mutants), findings: make([]finding, len(mutants))}
 	if *onlyFlag != "" || *sampleFlag > 0 {
 		missing := func(f finding) bool { return !f.found() }
 		h.round(*budgetFlag/firstShare, missing)
@@ -100,17 +100,18 @@ func TestFindsEveryMutant(t *testing.T) {
 	h.round(*budgetFlag, func(f finding) bool { return !f.found() })
 	h.round(*budgetFlag, h.needed)
 	all, random := h.count()
-	for name, why := range inStructure {
+	for name, why := range structuralChecks {
 		fmt.Printf("%-20s cannot be dropped: %s\n", name, why)
 	}
-	fmt.Printf("%d of %d found, %d by random schedules (transactions and follower reads aside)\n", all, len(mutants)+len(inStructure), random)
+	fmt.Printf("%d of %d found, %d by random schedules (transactions and follower reads aside)\n",
+		all, len(mutants)+len(structuralChecks), random)
 	if all < len(mutants) || random < atLeastRandom {
 		t.Errorf("all %d have to be found, %d by random schedules", len(mutants), atLeastRandom)
 	}
 }
 
-// hunt looks for mutants, two at a time.
-type hunt struct {
+// mutantSearch looks for mutants, two at a time.
+type mutantSearch struct {
 	t        *testing.T
 	mutants  []mutant.Mutant
 	binaries map[string]string
@@ -118,8 +119,8 @@ type hunt struct {
 	findings []finding
 }
 
-// round looks for each mutant of which worth returns true when its turn comes.
-func (h *hunt) round(budget time.Duration, worth func(finding) bool) {
+// round searches for each mutant for which worth returns true just before its search.
+func (h *mutantSearch) round(budget time.Duration, worth func(finding) bool) {
 	var wg sync.WaitGroup
 	next := make(chan int)
 	for range 2 {
@@ -146,7 +147,7 @@ func (h *hunt) round(budget time.Duration, worth func(finding) bool) {
 }
 
 // count returns how many mutants were found in all, and by random schedules.
-func (h *hunt) count() (all, random int) {
+func (h *mutantSearch) count() (all, random int) {
 	h.mu.Lock()
 	defer h.mu.Unlock()
 	for _, f := range h.findings {
@@ -161,7 +162,7 @@ func (h *hunt) count() (all, random int) {
 }
 
 // needed reports whether a longer search for a mutant could raise a count that is still too low.
-func (h *hunt) needed(f finding) bool {
+func (h *mutantSearch) needed(f finding) bool {
 	_, random := h.count()
 	return !f.found() || f.random == "" && random < atLeastRandom && countsAsRandom(f.name)
 }
@@ -175,8 +176,8 @@ var (
 	repeatWith = regexp.MustCompile(`repeat with: make sim SEED=(\d+) PROFILE="([^"]*)"`)
 )
 
-// broken finds the schedule that broke in the output of TestRandomSchedules, and the first line of what it broke.
-func broken(out string) (seed, profile, fault string, ok bool) {
+// parseFailedSchedule finds the schedule that broke in the output of TestRandomSchedules, and the first line of what it broke.
+func parseFailedSchedule(out string) (seed, profile, fault string, ok bool) {
 	at := repeatWith.FindStringSubmatchIndex(out)
 	if at == nil {
 		return "", "", "", false
@@ -187,13 +188,13 @@ func broken(out string) (seed, profile, fault string, ok bool) {
 	return out[at[2]:at[3]], out[at[4]:at[5]], fault, true
 }
 
-// slack is far more than the directed tests or one schedule take.
-const slack = 2 * time.Minute
+// testTimeMargin is far more than the directed tests or one schedule take.
+const testTimeMargin = 2 * time.Minute
 
 const directedTests, followerReadTests = `^TestS\d`, `^TestS40`
 
 // search runs random schedules in a mutant. If they do not find it in its first round, the directed tests follow.
-func (h *hunt) search(m mutant.Mutant, f finding, budget time.Duration) finding {
+func (h *mutantSearch) search(m mutant.Mutant, f finding, budget time.Duration) finding {
 	t, binary, first := h.t, h.binaries[m.Name], f.name == ""
 	f.name = m.Name
 	if listed(mutant.FollowerReads, m.Name) { // most of these delay a consumer, which only a scenario notices
@@ -229,10 +230,11 @@ func (h *hunt) search(m mutant.Mutant, f finding, budget time.Duration) finding 
 			only = profile
 		}
 	}
-	out := output(t, budget+slack, binary, m.Name, "-test.run", "^TestRandomSchedules", "-for", budget.String(), "-profile", only)
-	if seed, profile, fault, ok := broken(out); ok {
+	out := output(t, budget+testTimeMargin, binary, m.Name, "-test.run", "^TestRandomSchedules", "-for", budget.String(), "-profile", only)
+	if seed, profile, fault, ok := parseFailedSchedule(out); ok {
 		schedule := fmt.Sprintf("SEED=%s PROFILE=%q", seed, profile)
-		if out := output(t, slack, os.Args[0], "", "-test.run", "^TestRandomSchedules", "-seed", seed, "-profile", profile); out != "PASS\n" {
+		out := output(t, testTimeMargin, os.Args[0], "", "-test.run", "^TestRandomSchedules", "-seed", seed, "-profile", profile)
+		if out != "PASS\n" {
 			t.Errorf("found while looking for %s: make sim %s fails without a mutant too\n%s", m.Name, schedule, out)
 			return f
 		}
@@ -247,11 +249,12 @@ func (h *hunt) search(m mutant.Mutant, f finding, budget time.Duration) finding 
 }
 
 // directed runs the directed tests that match a pattern in the mutant of f.
-func (h *hunt) directed(f finding, binary, tests string) finding {
+func (h *mutantSearch) directed(f finding, binary, tests string) finding {
 	if f.found() {
 		return f
 	}
-	if match := failedTest.FindStringSubmatch(output(h.t, slack, binary, f.name, "-test.run", tests, "-test.failfast")); match != nil {
+	out := output(h.t, testTimeMargin, binary, f.name, "-test.run", tests, "-test.failfast")
+	if match := failedTest.FindStringSubmatch(out); match != nil {
 		f.test = match[1]
 	}
 	return f

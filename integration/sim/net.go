@@ -19,7 +19,7 @@ import (
 type message struct {
 	prepared bool // a proposal that replaces a leader which has reported that it is ready
 
-	what            string
+	kind            string
 	from            int32 // controller or a node
 	cmd             metadata.Command
 	heartbeatReport *heartbeatReport
@@ -28,7 +28,7 @@ type message struct {
 	ack             *ackFrame
 
 	proposal *control.Proposal // of which cmd is the command; nil: nobody waits for the outcome
-	by       *control.Reconciler
+	proposer *control.Reconciler
 }
 
 // heartbeatReport is what a heartbeat brings to the controller.
@@ -40,30 +40,30 @@ type heartbeatReport struct {
 
 // reportRequest is the controller's request to a process, carried by a heartbeat response.
 type reportRequest struct {
-	to        *node
-	be        int64
-	reports   []record.PartitionID
-	transfers []metadata.LeaderTransfer
+	to          *node
+	brokerEpoch int64
+	reports     []record.PartitionID
+	transfers   []metadata.LeaderTransfer
 }
 
 // fetch is a follower's request and, later, its response.
 type fetch struct {
-	from, to *node
-	be       int64 // of the follower's process
-	x        *replica.StepFetch
-	pending  partition.PendingFetch // once it has arrived
-	server   *replica.Steps         // the process at which it has arrived
-	resp     *kmsg.FetchResponse
-	broken   bool // its connection ended: it may still be served, but the answer reaches nobody
+	from, to    *node
+	brokerEpoch int64 // of the follower's process
+	step        *replica.StepFetch
+	pending     partition.PendingFetch // once it has arrived
+	server      *replica.Steps         // the process at which it has arrived
+	resp        *kmsg.FetchResponse
+	broken      bool // its connection ended: it may still be served, but the response reaches nobody
 
-	crowdedOut bool // see crowdOut
+	gotPlaceholder bool // see maybeSendPlaceholder
 }
 
 // ackFrame carries a follower's positions between two fetches.
 type ackFrame struct {
-	from, to *node
-	be       int64 // of the follower's process
-	ack      *partition.Ack
+	from, to    *node
+	brokerEpoch int64 // of the follower's process
+	ack         *partition.Ack
 }
 
 // netLimit is how many messages can be in flight; further ones are lost.
@@ -72,30 +72,30 @@ const netLimit = 24
 func (w *World) send(m *message) {
 	w.net = append(w.net, m)
 	if len(w.net) > netLimit {
-		w.lose(w.rng.IntN(len(w.net)))
+		w.dropMessage(w.rng.IntN(len(w.net)))
 	}
 }
 
-// lose drops a message.
-func (w *World) lose(i int) {
+// dropMessage drops a message.
+func (w *World) dropMessage(i int) {
 	m := w.net[i]
 	w.net = slices.Delete(w.net, i, i+1)
 	if m.fetch != nil {
-		w.broken(m.fetch)
+		w.breakConnection(m.fetch)
 	}
-	w.outcome(m, metadata.Result{}, metadata.ErrOutcomeUnknown)
+	w.reportOutcome(m, metadata.Result{}, metadata.ErrOutcomeUnknown)
 	if m.ack != nil {
 		m.ack.lose()
 	}
 }
 
 // lose ends the connection of an acknowledgement, which can only get lost with it.
-func (a *ackFrame) lose() { a.from.w.closeConnection(a.from, a.be, a.to) }
+func (a *ackFrame) lose() { a.from.w.closeConnection(a.from, a.brokerEpoch, a.to) }
 
-// broken ends the connection that a fetch uses.
-func (w *World) broken(f *fetch) {
+// breakConnection ends the connection that a fetch uses.
+func (w *World) breakConnection(f *fetch) {
 	if !f.broken {
-		w.closeConnection(f.from, f.be, f.to)
+		w.closeConnection(f.from, f.brokerEpoch, f.to)
 	}
 	f.broken = true
 }
@@ -103,13 +103,13 @@ func (w *World) broken(f *fetch) {
 // deliver moves one message on. It may also get lost, or arrive and stay to arrive again.
 func (w *World) deliver(i int) {
 	m := w.net[i]
-	if m.ack != nil && w.behind(i) {
+	if m.ack != nil && w.ackWaitsForFetch(i) {
 		return // a connection keeps the order
 	}
 	switch {
 	case !w.healing && w.rng.IntN(w.oneLostIn(m)) == 0:
 		w.count("lost message")
-		w.lose(i)
+		w.dropMessage(i)
 		return
 	case m.fetch != nil:
 		w.moveFetch(w.firstInStage(i))
@@ -127,30 +127,30 @@ func (w *World) arrive(m *message) {
 	switch {
 	case m.cmd != nil:
 		if u, ok := m.cmd.(*metadata.UnsafeElect); ok && !w.isCurrent(u.Elections[0].Leader) {
-			w.outcome(m, metadata.Result{}, metadata.ErrOutcomeUnknown) // the shadow must read the chosen log
+			w.reportOutcome(m, metadata.Result{}, metadata.ErrOutcomeUnknown) // the shadow must read the chosen log
 			return
 		}
-		old := w.head()
+		old := w.partitionState()
 		r := w.apply(m.cmd)
 		w.notePlanned(m, old)
-		w.outcome(m, r, nil)
-		w.count("command " + m.what)
+		w.reportOutcome(m, r, nil)
+		w.count("command " + m.kind)
 	case m.heartbeatReport != nil:
-		w.beat(m.heartbeatReport.from)
+		w.brokerHeartbeat(m.heartbeatReport.from)
 		if len(m.heartbeatReport.ready) > 0 {
 			w.count("successor ready")
 		}
-		w.term.duties.Report(m.heartbeatReport.from, m.heartbeatReport.reports)
-		w.term.duties.Ready(m.heartbeatReport.from, m.heartbeatReport.ready)
+		w.term.reconciler.Report(m.heartbeatReport.from, m.heartbeatReport.reports)
+		w.term.reconciler.Ready(m.heartbeatReport.from, m.heartbeatReport.ready)
 	case m.reportRequest != nil:
 		q := m.reportRequest
-		if q.to.up() && q.to.be == q.be {
-			q.to.m.HandOver(q.transfers)
+		if q.to.up() && q.to.brokerEpoch == q.brokerEpoch {
+			q.to.replicas.HandOver(q.transfers)
 			if len(q.transfers) > 0 {
 				w.count("handover")
 			}
-			if r := q.to.m.Reports(q.reports); len(r) > 0 {
-				w.send(&message{from: q.to.id, what: "report", heartbeatReport: &heartbeatReport{from: q.to.epoch(), reports: r}})
+			if r := q.to.replicas.Reports(q.reports); len(r) > 0 {
+				w.send(&message{from: q.to.id, kind: "report", heartbeatReport: &heartbeatReport{from: q.to.epoch(), reports: r}})
 			}
 			q.to.sendSessionUpdates()
 		}
@@ -158,30 +158,30 @@ func (w *World) arrive(m *message) {
 		m.ack.lose()
 	case m.ack != nil:
 		if m.ack.to.up() {
-			m.ack.to.m.Ack(m.ack.ack)
+			m.ack.to.replicas.Ack(m.ack.ack)
 			w.count("ack frame")
 			m.ack.to.sendSessionUpdates()
 		}
 	}
 }
 
-// acknowledge sends a node's positions to its leaders between two fetches.
-func (w *World) acknowledge(n *node) {
+// sendAcks sends a node's positions to its leaders between two fetches.
+func (w *World) sendAcks(n *node) {
 	if !n.up() {
 		return
 	}
-	for _, leader := range n.m.Leaders() {
-		if a := n.m.NextAck(leader); a != nil {
-			w.send(&message{from: n.id, what: "ack", ack: &ackFrame{from: n, to: w.node(leader), be: n.be, ack: a}})
+	for _, leader := range n.replicas.Leaders() {
+		if a := n.replicas.NextAck(leader); a != nil {
+			w.send(&message{from: n.id, kind: "ack", ack: &ackFrame{from: n, to: w.node(leader), brokerEpoch: n.brokerEpoch, ack: a}})
 		}
 	}
 }
 
-// behind reports whether a fetch of the same connection is ahead of an acknowledgement.
-func (w *World) behind(i int) bool {
+// ackWaitsForFetch reports whether a fetch of the same connection is ahead of an acknowledgement.
+func (w *World) ackWaitsForFetch(i int) bool {
 	a := w.net[i].ack
 	return slices.ContainsFunc(w.net[:i], func(m *message) bool {
-		return m.fetch.uses(a.from, a.be, a.to) && m.fetch.stage() == requestInFlight
+		return m.fetch.uses(a.from, a.brokerEpoch, a.to) && m.fetch.stage() == requestInFlight
 	})
 }
 
@@ -190,18 +190,18 @@ func (w *World) sendFetches(n *node) {
 	if !n.up() {
 		return
 	}
-	for _, leader := range n.m.Leaders() {
+	for _, leader := range n.replicas.Leaders() {
 		inFlight := 0
 		for _, m := range w.net {
-			if m.fetch.uses(n, n.be, w.node(leader)) {
+			if m.fetch.uses(n, n.brokerEpoch, w.node(leader)) {
 				inFlight++
 			}
 		}
-		if inFlight >= w.fetchLimit(n, leader) {
+		if inFlight >= w.maxFetchesInFlight(n, leader) {
 			continue
 		}
-		if x := n.m.Ask(leader); x != nil {
-			w.send(&message{from: n.id, what: "fetch", fetch: &fetch{from: n, to: w.node(leader), be: n.be, x: x}})
+		if x := n.replicas.Ask(leader); x != nil {
+			w.send(&message{from: n.id, kind: "fetch", fetch: &fetch{from: n, to: w.node(leader), brokerEpoch: n.brokerEpoch, step: x}})
 		}
 	}
 }
@@ -210,17 +210,17 @@ func (w *World) moveFetch(i int) {
 	f := w.net[i].fetch
 	gone := func() { w.net = slices.Delete(w.net, i, i+1) }
 	switch {
-	case f.from.be != f.be || !f.from.up():
+	case f.from.brokerEpoch != f.brokerEpoch || !f.from.up():
 		f.broken = true
 		if f.resp != nil || w.rng.IntN(2) == 0 {
 			gone()
 			return
 		}
-		w.serve(f) // late: the process that asked is gone
+		w.serve(f) // late: the process that sent it is gone
 		gone()
 	case f.broken:
 		if f.resp == nil {
-			w.serve(f) // late; the answer may come later still
+			w.serve(f) // late; the response may come later still
 			if f.resp == nil || w.rng.IntN(2) == 0 {
 				gone()
 			}
@@ -228,16 +228,16 @@ func (w *World) moveFetch(i int) {
 		}
 		gone()
 		w.count("late answer")
-		if err := f.from.m.TakeLate(f.x, f.resp); err != nil {
+		if err := f.from.replicas.TakeLate(f.step, f.resp); err != nil {
 			w.note("node %d: late answer: %v", f.from.id, err)
 		}
 		f.from.sendSessionUpdates()
-	case w.streams && f.stage() == requestInFlight && f.to.accepts() && (w.behindHeld(i) || w.chance(30)):
-		w.hold(f, w.rng.IntN(4) == 0)
+	case w.streams && f.stage() == requestInFlight && f.to.accepts() && (w.behindDelayedFetch(i) || w.chance(30)):
+		w.receiveFetch(f, w.rng.IntN(4) == 0)
 		f.to.sendSessionUpdates()
 	case f.resp == nil:
 		if !w.serve(f) {
-			w.broken(f)
+			w.breakConnection(f)
 			gone()
 		}
 	default:
@@ -251,31 +251,31 @@ func (w *World) serve(f *fetch) bool {
 	return f.to.accepts() && w.respond(f, w.rng.IntN(4) == 0)
 }
 
-// hold lets a fetch arrive at a running node, which records its positions. With piece the response will hold one batch at most.
-func (w *World) hold(f *fetch, piece bool) {
-	req := dialect.ReadFetch(f.x.Request)
+// receiveFetch lets a fetch arrive at a running node, which records its positions. With oneBatch the response will hold one batch at most.
+func (w *World) receiveFetch(f *fetch, oneBatch bool) {
+	req := dialect.ReadFetch(f.step.Request)
 	req.MaxWait = 0
-	if piece {
+	if oneBatch {
 		req.MaxBytes = 1
 	}
-	f.server, f.pending = f.to.m, f.to.m.Fetch(context.Background(), &req)
+	f.server, f.pending = f.to.replicas, f.to.replicas.Fetch(context.Background(), &req)
 }
 
-// respond is serve at a running node. See hold for piece.
-func (w *World) respond(f *fetch, piece bool) bool {
+// respond builds a running leader's response to a fetch. With oneBatch it holds one batch at most.
+func (w *World) respond(f *fetch, oneBatch bool) bool {
 	if f.pending == nil {
-		w.hold(f, piece)
+		w.receiveFetch(f, oneBatch)
 	}
-	if f.server != f.to.m {
+	if f.server != f.to.replicas {
 		return false // the process has ended since
 	}
 	res := f.pending.Wait(context.Background())
 	if res.Err != nil {
 		return false
 	}
-	w.crowdOut(f, &res)
+	w.maybeSendPlaceholder(f, &res)
 	var err error
-	if f.resp, err = dialect.DeliverFetch(f.x.Request, &res); err != nil {
+	if f.resp, err = dialect.DeliverFetch(f.step.Request, &res); err != nil {
 		w.note("an answer's records cannot be read: %v", err)
 		return false
 	}
@@ -288,8 +288,8 @@ func (w *World) applyResponse(f *fetch) {
 	n := f.from
 	p := n.replica()
 	had := p != nil && p.Log().EndOffset() > p.Log().StartOffset()
-	if err := n.m.Take(f.x, f.resp); err != nil || f.crowdedOut {
-		w.broken(f)
+	if err := n.replicas.Take(f.step, f.resp); err != nil || f.gotPlaceholder {
+		w.breakConnection(f)
 	}
 	w.count("answer")
 	if continuesStream(f) {

@@ -19,44 +19,44 @@ import (
 
 // node is one node: a disk that outlives its processes, and the running process, if any.
 type node struct {
-	w    *World
-	id   int32
-	disk *vfs.Mem
-	boot int
-	slow bool // its heartbeats time out, while fetches and ISR proposals get through
+	w         *World
+	id        int32
+	disk      *vfs.Mem
+	bootCount int
+	slow      bool // its heartbeats time out, while fetches and ISR proposals get through
 
 	portBlocked     bool // see blockPort
 	leaderReadsOnly bool // its next process starts without follower reads
 
 	// These belong to the running process.
-	fault    *vfs.Fault
-	dir      *logstore.Dir
-	m        *replica.Steps // nil: down
-	be       int64
-	applied  int // index in World.images
-	seen     seen
-	claim    claim
-	groups   *coordination
-	lag      lag
-	commit   <-chan error // of the uploader; nil if none is pending
-	lost     bool         // the last crash took unsynced bytes, and no registration has reported that yet
-	cleaning bool
-	older    bool // the disk was replaced by a copy of an earlier time, likewise
+	fault        *vfs.Fault
+	dir          *logstore.Dir
+	replicas     *replica.Steps // nil: down
+	brokerEpoch  int64
+	applied      int // index in World.images
+	observed     observedLog
+	atExit       exitState
+	groups       *groupCoordinator
+	lag          lag
+	commit       <-chan error // of the uploader; nil if none is pending
+	lostUnsynced bool         // the last crash took unsynced bytes, and no registration has reported that yet
+	cleaning     bool
+	hasOlderDisk bool // the disk was replaced by a copy of an earlier time, likewise
 
 	onRead func() // what happens while a script's node reads one of its files for the next time
 
-	copied *vfs.Mem // a copy of the disk
+	diskCopy *vfs.Mem // a copy of the disk
 
 	// These belong to schedules of rollbacks.
-	stale       *staleDisk // nil once the node has started with its present disk
-	keeps       []fact     // see F2
-	undetected  bool       // it has returned with records of the lost history, but without a fork
-	wasHeld     bool
-	lastFlushed int64          // the flushed offset when its log was last open
-	mayBeTorn   bool           // it has lost power since; recovery drops the intact batches behind a torn one
-	lossAtFork  int32          // the loss epoch that its log had applied when the metadata went back
-	read        map[int64]fact // see facts
-	readAt      logState
+	stale           *staleDisk   // nil once the node has started with its present disk
+	mustKeepRecords []diskRecord // committed records that it must not discard; see checkNothingDiscarded
+	undetected      bool         // it has returned with records of the lost history, but without a fork
+	wasHeld         bool
+	lastFlushed     int64                // the flushed offset when its log was last open
+	mayBeTorn       bool                 // it has lost power since; recovery drops the intact batches behind a torn one
+	lossAtFork      int32                // the loss epoch that its log had applied when the metadata went back
+	cachedRecords   map[int64]diskRecord // see storedRecords
+	cachedAt        logState
 	// checkLedger has seen the replica in this state.
 	checkedAt     logState
 	checkedRecord *metadata.Partition
@@ -68,44 +68,46 @@ type lag uint8
 const (
 	upToDate      lag = iota
 	oldMetadata       // it is cut off from raft
-	oldLeadership     // its coordinator is not told what it leads
+	oldLeadership     // its coordinator is not notified of leadership changes
 )
 
-// seen is what the checks remember of a process's log.
-type seen struct {
-	log   *logstore.Log // a replica that was deleted and came back has another
-	hw    int64
-	loss  int32
-	epoch int32 // leader epoch whose start was checked
-	led   bool  // it led at the last check: what it has committed since is committed, though it leads no longer
-	empty bool  // the log was reported damaged: it may be emptied and filled again
+// observedLog is what the checks remember of a process's log.
+type observedLog struct {
+	log       *logstore.Log // a replica that was deleted and came back has another
+	hw        int64
+	lossEpoch int32
+	epoch     int32 // leader epoch whose start was checked
+	led       bool  // it led at the last check: what it has committed since is committed, though it leads no longer
+	damaged   bool  // the log was reported damaged: it may be emptied and filled again
 }
 
-// claim is what a crashed process had in its log.
-type claim struct{ end int64 }
+// exitState is what a crashed process had in its log.
+type exitState struct{ end int64 }
 
 func newNode(w *World, id int32) *node {
 	return &node{w: w, id: id, disk: vfs.NewMem(w.clock)}
 }
 
-func (n *node) up() bool { return n.m != nil }
+func (n *node) up() bool { return n.replicas != nil }
 
-func (n *node) epoch() metadata.BrokerEpoch { return metadata.BrokerEpoch{ID: n.id, Epoch: n.be} }
+func (n *node) epoch() metadata.BrokerEpoch {
+	return metadata.BrokerEpoch{ID: n.id, Epoch: n.brokerEpoch}
+}
 
-// current reports whether the process is the registered one.
-func (n *node) current() bool { return n.up() && n.w.image().BrokerEpoch(n.id) == n.be }
+// isRegistered reports whether the process is the registered one.
+func (n *node) isRegistered() bool { return n.up() && n.w.image().BrokerEpoch(n.id) == n.brokerEpoch }
 
 // isCurrent reports whether b is a running, registered process.
 func (w *World) isCurrent(b metadata.BrokerEpoch) bool {
 	n := w.node(b.ID)
-	return n.current() && n.be == b.Epoch
+	return n.isRegistered() && n.brokerEpoch == b.Epoch
 }
 
 func (n *node) replica() *replica.Partition {
 	if !n.up() {
 		return nil
 	}
-	return n.m.Replica(n.w.id)
+	return n.replicas.Replica(n.w.id)
 }
 
 func (n *node) leader() *partition.Leader {
@@ -141,7 +143,7 @@ func (n *node) start() {
 		return
 	}
 	if s := n.registerProcess(); s != nil {
-		n.begin(s)
+		n.finishStart(s)
 	}
 }
 
@@ -157,14 +159,15 @@ func (n *node) registerProcess() *starting {
 	w := n.w
 	n.disk.SetCapacity(0) // an operator has freed space
 	n.fault = vfs.NewFault(n.disk, vfs.FaultOptions{})
-	dir, err := logstore.OpenDir(n.watched(), "/data", logstore.DirOptions{NodeID: n.id, BootID: fmt.Sprint("boot", n.boot), Now: w.clock,
-		RecordEnds: true, WAL: w.wal,
-		Uptime: func() time.Duration { return time.Duration(w.now.UnixNano()) },
-		OnDamage: func(l *logstore.Log, why string) {
-			if n.up() {
-				n.m.OnDamage(l, why)
-			}
-		}})
+	dir, err := logstore.OpenDir(n.watched(), "/data",
+		logstore.DirOptions{NodeID: n.id, BootID: fmt.Sprint("boot", n.bootCount), Now: w.clock,
+			RecordEnds: true, WAL: w.wal,
+			Uptime: func() time.Duration { return time.Duration(w.now.UnixNano()) },
+			OnDamage: func(l *logstore.Log, why string) {
+				if n.up() {
+					n.replicas.OnDamage(l, why)
+				}
+			}})
 	if err != nil {
 		w.fail("node %d: open directory: %v", n.id, err)
 	}
@@ -190,30 +193,30 @@ func (n *node) registerProcess() *starting {
 	if r.Err != nil {
 		w.fail("node %d: register: %v", n.id, r.Err)
 	}
-	n.be = r.Epoch
+	n.brokerEpoch = r.Epoch
 	if !w.Profile.Scripted && w.rng.IntN(3) == 0 {
-		w.send(&message{what: "registration", cmd: c, from: n.id}) // a copy that comes late
+		w.send(&message{kind: "registration", cmd: c, from: n.id}) // a copy that comes late
 	}
-	w.note("node %d starts: broker epoch %d, %s", n.id, n.be, r.Class)
+	w.note("node %d starts: broker epoch %d, %s", n.id, n.brokerEpoch, r.Class)
 	w.count("restart " + string(r.Class))
-	if len(w.nodes) >= int(n.id) && !w.healing && w.chance(w.Profile.KillAtStart) { // S55
+	if len(w.nodes) >= int(n.id) && !w.healing && w.chance(w.Profile.KillAtStart) {
 		w.note("node %d is killed before it notes its registration", n.id)
 		w.count("killed at start")
-		n.disk, n.lost = n.disk.Crash(vfs.CrashKeep, 1), n.lost && r.Class == metadata.RestartProcessCrash
+		n.disk, n.lostUnsynced = n.disk.Crash(vfs.CrashKeep, 1), n.lostUnsynced && r.Class == metadata.RestartProcessCrash
 		return nil
 	}
-	return &starting{dir, found, replica.Registration{BrokerEpoch: n.be, Class: r.Class}}
+	return &starting{dir, found, replica.Registration{BrokerEpoch: n.brokerEpoch, Class: r.Class}}
 }
 
-// begin is the rest of a start, with the newest metadata.
-func (n *node) begin(s *starting) {
+// finishStart is the rest of a start, with the newest metadata.
+func (n *node) finishStart(s *starting) {
 	w, dir := n.w, s.dir
 	m, err := n.newSteps(dir)
 	if err != nil {
 		w.fail("node %d: %v", n.id, err)
 	}
-	n.dir, n.m, n.applied, n.seen, n.lost = dir, m, len(w.images)-1, seen{}, false
-	n.older, n.lag, n.commit, n.stale = false, upToDate, nil, nil
+	n.dir, n.replicas, n.applied, n.observed, n.lostUnsynced = dir, m, len(w.images)-1, observedLog{}, false
+	n.hasOlderDisk, n.lag, n.commit, n.stale = false, upToDate, nil, nil
 	if w.Profile.tiered {
 		m.SetTierStore(storeID)
 	}
@@ -244,7 +247,7 @@ func (n *node) newSteps(dir *logstore.Dir) (*replica.Steps, error) {
 		opt.PieceBytes = streamPieceBytes
 	}
 	if n.w.Profile.Groups {
-		n.groups, opt.OnLeadership = n.w.coordination(n), n.led
+		n.groups, opt.OnLeadership = n.w.newGroupCoordinator(n), n.onLeadership
 	}
 	if n.w.onLeadership != nil {
 		opt.OnLeadership = func(l replica.Leadership) { n.w.onLeadership(n, l) }
@@ -256,28 +259,28 @@ func (n *node) newSteps(dir *logstore.Dir) (*replica.Steps, error) {
 func (n *node) crash(mode vfs.CrashMode) {
 	w := n.w
 	if p := n.replica(); p != nil {
-		n.claim.end = p.Log().EndOffset()
+		n.atExit.end = p.Log().EndOffset()
 	}
-	w.note("node %d crashes (%s) with end %d", n.id, []string{"kill", "power, unsynced lost", "power, torn"}[mode], n.claim.end)
+	w.note("node %d crashes (%s) with end %d", n.id, []string{"kill", "power, unsynced lost", "power, torn"}[mode], n.atExit.end)
 	w.count([]string{"kill", "power loss", "torn"}[mode])
 	if mode != vfs.CrashKeep {
 		n.excuseUnsynced()
-		n.boot++
-		n.lost = true
+		n.bootCount++
+		n.lostUnsynced = true
 	}
-	w.clients.forget(n)
+	w.clients.dropRequestsTo(n)
 	w.groups.closeConnections(n)
 	n.disk = n.disk.Crash(mode, w.rng.Uint64())
-	n.m, n.dir = nil, nil
+	n.replicas, n.dir = nil, nil
 }
 
 // stop ends the process cleanly: everything is on disk and the clean mark is set.
 func (n *node) stop() {
 	w := n.w
-	w.clients.forget(n)
+	w.clients.dropRequestsTo(n)
 	w.groups.closeConnections(n)
 	if p := n.replica(); p != nil {
-		n.claim.end = p.Log().EndOffset()
+		n.atExit.end = p.Log().EndOffset()
 	}
 	if err := n.dir.CloseClean(context.Background()); err != nil {
 		w.note("node %d does not stop cleanly: %v", n.id, err)
@@ -285,7 +288,7 @@ func (n *node) stop() {
 	w.note("node %d stops", n.id)
 	w.count("clean stop")
 	n.disk = n.disk.Crash(vfs.CrashKeep, 1)
-	n.m, n.dir = nil, nil
+	n.replicas, n.dir = nil, nil
 }
 
 // replay lets the node apply the next k metadata commands as one delta.
@@ -320,7 +323,7 @@ func (n *node) replay(k int) {
 		}
 	}
 	n.applied = to
-	if err := n.m.Apply(d.New, d); err != nil {
+	if err := n.replicas.Apply(d.New, d); err != nil {
 		n.ioError("apply", err)
 		return
 	}
@@ -344,14 +347,14 @@ func (n *node) ioError(doing string, err error) {
 // sendSessionUpdates sends what the node's session loop would send. Damage arrives at once, before anything else.
 func (n *node) sendSessionUpdates() {
 	w := n.w
-	updates := n.m.DrainSession()
-	if len(updates.Damaged) > 0 && n.current() {
+	updates := n.replicas.DrainSession()
+	if len(updates.Damaged) > 0 && n.isRegistered() {
 		w.count("damage reported")
-		n.seen.empty = true
+		n.observed.damaged = true
 		w.note("node %d reports damage", n.id)
 		w.apply(&metadata.ReplicaDamaged{Broker: n.epoch(), Partitions: updates.Damaged})
 	}
-	if len(updates.Missing) > 0 && n.current() {
+	if len(updates.Missing) > 0 && n.isRegistered() {
 		w.reportMissing(n, updates.Missing)
 	}
 	if len(updates.Lost) > 0 {
@@ -362,23 +365,23 @@ func (n *node) sendSessionUpdates() {
 		updates = replica.SessionNews{}
 	}
 	for _, c := range updates.Certify {
-		w.send(&message{from: n.id, what: "certify", cmd: &metadata.Certify{Items: []metadata.Certification{c}}})
+		w.send(&message{from: n.id, kind: "certify", cmd: &metadata.Certify{Items: []metadata.Certification{c}}})
 	}
 	for _, f := range updates.Finish {
-		w.send(&message{from: n.id, what: "finish", cmd: &metadata.FinishChange{Items: []metadata.Finish{f}}})
+		w.send(&message{from: n.id, kind: "finish", cmd: &metadata.FinishChange{Items: []metadata.Finish{f}}})
 	}
 	if len(updates.Deletions) > 0 {
-		w.send(&message{from: n.id, what: "deletion", cmd: &metadata.RecordDeletions{Broker: n.epoch(), Items: updates.Deletions}})
+		w.send(&message{from: n.id, kind: "deletion", cmd: &metadata.RecordDeletions{Broker: n.epoch(), Items: updates.Deletions}})
 	}
 	if len(updates.RemoteLogs) > 0 {
-		w.send(&message{from: n.id, what: "remote log", cmd: &metadata.CommitRemoteLogs{Broker: n.epoch(), Changes: updates.RemoteLogs}})
+		w.send(&message{from: n.id, kind: "remote log", cmd: &metadata.CommitRemoteLogs{Broker: n.epoch(), Changes: updates.RemoteLogs}})
 	}
 	if len(updates.Reports)+len(updates.Ready) > 0 {
-		w.send(&message{from: n.id, what: "report",
+		w.send(&message{from: n.id, kind: "report",
 			heartbeatReport: &heartbeatReport{from: n.epoch(), reports: updates.Reports, ready: updates.Ready}})
 	}
-	for _, c := range n.m.Proposals() {
-		w.send(&message{from: n.id, what: "alter", cmd: &metadata.AlterPartitions{Changes: []metadata.PartitionChange{*c}}})
+	for _, c := range n.replicas.Proposals() {
+		w.send(&message{from: n.id, kind: "alter", cmd: &metadata.AlterPartitions{Changes: []metadata.PartitionChange{*c}}})
 	}
 }
 
@@ -387,7 +390,7 @@ var errOffline = errors.New("the log directory is offline")
 // tick runs what depends on time alone.
 func (n *node) tick() {
 	if n.up() {
-		n.m.Tick()
+		n.replicas.Tick()
 		if _, _, offline, _ := n.dir.State(); offline { // Tick retries silently
 			n.ioError("tick", errOffline)
 			return
@@ -405,7 +408,7 @@ func (n *node) flush() {
 	if !n.w.Profile.Scripted && n.w.rng.IntN(4) == 0 {
 		p.Flush()
 	}
-	for n.m.FlushStep() {
+	for n.replicas.FlushStep() {
 		n.w.count("flush")
 	}
 	if _, failed := p.Stuck(); failed != nil {
@@ -413,7 +416,7 @@ func (n *node) flush() {
 		return
 	}
 	n.sendSessionUpdates()
-	n.w.acknowledge(n)
+	n.w.sendAcks(n)
 }
 
 // checkpoint writes the directory's checkpoints.
@@ -444,6 +447,6 @@ func (n *node) String() string {
 	q, f := p.Stuck()
 	l := p.Log()
 	return fmt.Sprintf("node %d: be %d, log %d to %d, flushed %d, hw %d, leads %v, quarantined %q, failed %v, image %d of %d",
-		n.id, n.be, l.StartOffset(), l.EndOffset(),
+		n.id, n.brokerEpoch, l.StartOffset(), l.EndOffset(),
 		l.FlushedOffset(), l.HighWatermark(), p.Leader() != nil, q, f, n.applied, len(n.w.images)-1)
 }

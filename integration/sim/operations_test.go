@@ -15,20 +15,20 @@ import (
 )
 
 // fleet simulates balances and decommissions of many partitions. It runs the shipped metadata, reconciler, planner and balancer. Unlike
-// World it has no logs: a replica is only a size, and S90 covers the records.
+// World it has no logs: a replica is only a size, and TestS90_DecommissionOfTheLeaderLosesNothing covers the records.
 type fleet struct {
-	t   *testing.T
-	rng *rand.Rand
-	now time.Time
-	st  *metadata.State
+	t     *testing.T
+	rng   *rand.Rand
+	now   time.Time
+	state *metadata.State
 
-	duties   *control.Reconciler
-	balancer *control.Balancer
-	delayed  []metadata.Command // of the balancer, on their way to the log
+	reconciler *control.Reconciler
+	balancer   *control.Balancer
+	delayed    []metadata.Command // of the balancer, on their way to the log
 
 	racks   int
 	nextID  int32
-	sizes   map[idOf]int64
+	sizes   map[partitionID]int64
 	copied  map[replicaOf]int64
 	full    map[int32]bool
 	votes   map[int32]bool
@@ -37,14 +37,14 @@ type fleet struct {
 }
 
 type replicaOf struct {
-	id   idOf
+	id   partitionID
 	node int32
 }
 
 func newFleet(t *testing.T, seed uint64, seen map[string]int) *fleet {
 	f := &fleet{
-		t: t, rng: rand.New(rand.NewPCG(seed, 0xf1ee7)), now: time.UnixMilli(epochMilli), st: metadata.NewState(), racks: 3 * int(seed%2),
-		sizes: map[idOf]int64{}, copied: map[replicaOf]int64{}, full: map[int32]bool{}, votes: map[int32]bool{}, seen: seen,
+		t: t, rng: rand.New(rand.NewPCG(seed, 0xf1ee7)), now: time.UnixMilli(epochMilli), state: metadata.NewState(), racks: 3 * int(seed%2),
+		sizes: map[partitionID]int64{}, copied: map[replicaOf]int64{}, full: map[int32]bool{}, votes: map[int32]bool{}, seen: seen,
 	}
 	f.failover()
 	f.apply(&metadata.SetCluster{ClusterID: "c", Level: metadata.LatestLevel})
@@ -57,10 +57,11 @@ func newFleet(t *testing.T, seed uint64, seen map[string]int) *fleet {
 	return f
 }
 
-func (f *fleet) image() *metadata.Image { return f.st.Image() }
+func (f *fleet) image() *metadata.Image { return f.state.Image() }
 
 func (f *fleet) failover() {
-	f.duties = control.NewReconciler(control.Options{Unclean: func(*metadata.Topic) bool { return false }, PreferredInterval: time.Second},
+	f.reconciler = control.NewReconciler(control.Options{Unclean: func(*metadata.Topic) bool { return false },
+		PreferredInterval: time.Second},
 		f.now)
 	f.balancer = control.NewBalancer(f.now)
 }
@@ -81,8 +82,8 @@ func (f *fleet) epoch(id int32) metadata.BrokerEpoch {
 }
 
 func (f *fleet) apply(cmd metadata.Command) metadata.Result {
-	r, d := f.st.Apply(f.st.Index()+1, cmd)
-	f.duties.Note(d)
+	r, d := f.state.Apply(f.state.Index()+1, cmd)
+	f.reconciler.Note(d)
 	f.check(cmd, d)
 	return r
 }
@@ -140,7 +141,7 @@ func (f *fleet) addNode() {
 }
 
 func (f *fleet) createTopic() {
-	n := f.st.Index()
+	n := f.state.Index()
 	assignment, err := metadata.Place(f.image(), 2+f.rng.IntN(7), 3, f.rng.Uint64())
 	if err != nil {
 		return // too few nodes are up
@@ -149,7 +150,7 @@ func (f *fleet) createTopic() {
 		Rule: pick(f.rng, metadata.RuleISR, metadata.RuleQuorum)}
 	require.NoError(f.t, f.apply(&metadata.CreateTopics{Topics: []metadata.NewTopic{t}}).Items[0])
 	for i, replicas := range assignment {
-		id := idOf{Topic: t.ID, Partition: int32(i)}
+		id := partitionID{Topic: t.ID, Partition: int32(i)}
 		f.sizes[id] = 100<<20 + f.rng.Int64N(20<<20)
 		for _, node := range replicas {
 			f.copied[replicaOf{id, node}] = f.sizes[id]
@@ -160,7 +161,7 @@ func (f *fleet) createTopic() {
 func (f *fleet) usage() control.Usage {
 	usage := control.Usage{}
 	for b := range f.image().Brokers() {
-		u := control.DiskUsage{Sizes: map[idOf]int64{}}
+		u := control.DiskUsage{Sizes: map[partitionID]int64{}}
 		if !f.full[b.ID] {
 			u.Room = 1 << 40
 		}
@@ -210,18 +211,18 @@ func (f *fleet) replicate(p *metadata.Partition) {
 
 // reconcile runs one pass of the reconciler, and the heartbeats that follow it.
 func (f *fleet) reconcile() {
-	plan := f.duties.Next(f.image(), f.now)
+	plan := f.reconciler.Next(f.image(), f.now)
 	for _, p := range plan.Proposals {
-		f.duties.Done(p, p.Errors(f.apply(p.Command), nil), f.now)
+		f.reconciler.Done(p, p.Errors(f.apply(p.Command), nil), f.now)
 	}
-	f.duties.HandOver(plan.Successors, f.image(), f.now)
+	f.reconciler.HandOver(plan.Successors, f.image(), f.now)
 	for b := range f.image().Brokers() {
 		if !b.Alive() {
 			continue
 		}
-		f.duties.Ready(f.epoch(b.ID), f.duties.Asked(f.epoch(b.ID)))
-		for _, id := range f.duties.Wanted(b.ID) {
-			f.duties.Report(f.epoch(b.ID), []metadata.ReplicaReportItem{{Partition: id, Epoch: f.image().Partition(id).LeaderEpoch}})
+		f.reconciler.Ready(f.epoch(b.ID), f.reconciler.Asked(f.epoch(b.ID)))
+		for _, id := range f.reconciler.Wanted(b.ID) {
+			f.reconciler.Report(f.epoch(b.ID), []metadata.ReplicaReportItem{{Partition: id, Epoch: f.image().Partition(id).LeaderEpoch}})
 		}
 	}
 }
@@ -229,7 +230,7 @@ func (f *fleet) reconcile() {
 // nextStep returns the balancer's next command, or nil.
 func (f *fleet) nextStep() metadata.Command {
 	image := f.image()
-	o := control.Observations{Usage: f.usage(), MisplacedLeaders: f.duties.MisplacedLeaders(image), Demoted: f.duties.AnyDemoted()}
+	o := control.Observations{Usage: f.usage(), MisplacedLeaders: f.reconciler.MisplacedLeaders(image), Demoted: f.reconciler.AnyDemoted()}
 	op := image.RunningOperation()
 	if op != nil && op.Kind == metadata.OperationDecommission {
 		if image.ReplicaCountOf(op.Node) == 0 && f.rng.IntN(3) == 0 {
@@ -299,7 +300,8 @@ func (f *fleet) disturb() {
 		f.apply(&metadata.CreatePartitions{Topics: []metadata.MorePartitions{more}})
 	case 8, 9:
 		target := pick(f.rng, nil, []int32{b.ID, p.Replicas[0], p.Replicas[2]}, []int32{p.Replicas[1], p.Replicas[2], p.Replicas[0]})
-		f.apply(&metadata.Reassign{Items: []metadata.Reassignment{{Partition: p.ID, PartitionEpoch: metadata.AnyPartitionEpoch, Target: target}}})
+		f.apply(&metadata.Reassign{Items: []metadata.Reassignment{{Partition: p.ID, PartitionEpoch: metadata.AnyPartitionEpoch,
+			Target: target}}})
 	case 10:
 		_ = f.begin(metadata.OperationBalance, metadata.NoNode) // refusals are expected
 	case 11, 12:
@@ -360,7 +362,7 @@ func TestS91_OperationsSurviveFaultsAndOtherChanges(t *testing.T) {
 			require.NoError(t, f.begin(metadata.OperationBalance, metadata.NoNode))
 			f.finish()
 			require.Zero(t, f.image().LatestOperation().Skipped)
-			require.Zero(t, f.duties.MisplacedLeaders(f.image()))
+			require.Zero(t, f.reconciler.MisplacedLeaders(f.image()))
 			f.round()
 			for _, p := range f.partitions() {
 				require.Len(t, p.ISR, 3)
@@ -395,9 +397,9 @@ func TestS92_ContinuousBalancingWaitsForAStableCluster(t *testing.T) {
 	f.apply(&metadata.SetContinuousBalancing{Setting: metadata.ContinuousBalancing{Enabled: true}})
 	idleFor(200)
 	f.restoreNodes()
-	f.duties.NoteDrained(f.epoch(3), true)
+	f.reconciler.NoteDrained(f.epoch(3), true)
 	idleFor(200)
-	f.duties.NoteDrained(f.epoch(3), false)
+	f.reconciler.NoteDrained(f.epoch(3), false)
 	idleFor(59)
 	f.round()
 	require.True(t, f.image().RunningOperation().Automatic)

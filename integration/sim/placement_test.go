@@ -70,7 +70,7 @@ func (f *fleet) createSparseTopics() {
 		if i != 1 && i != 2 {
 			continue
 		}
-		id, target := idOf{Topic: t.ID}, 1+f.rng.Int32N(3)
+		id, target := partitionID{Topic: t.ID}, 1+f.rng.Int32N(3)
 		f.apply(&metadata.Reassign{Items: []metadata.Reassignment{
 			{Partition: id, PartitionEpoch: metadata.AnyPartitionEpoch, Target: []int32{target}},
 		}})

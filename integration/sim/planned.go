@@ -15,27 +15,28 @@ const shutDown Action = "shut down"
 // plannedChanges is what the check remembers.
 type plannedChanges struct {
 	ended       map[int32]bool // the leader epochs that a prepared change has ended
-	weak        []weakAck      // since the last change of a broker
+	countedAcks []countedAck   // since the last change of a broker
 	transfer    *control.Transfer
 	transferred int32 // the leader epoch of transfer
 }
 
-// weakAck is a record that was acknowledged by a count, while all nodes were alive.
-type weakAck struct {
-	epoch  int32
-	offset int64
-	name   int
+// countedAck is a record that was acknowledged by a count, while all nodes were alive.
+type countedAck struct {
+	epoch    int32
+	offset   int64
+	recordID int
 }
 
 func plannedProfile() Profile {
-	return Profile{Name: "planned", Nodes: 4, Replicas: 3, Steps: 1000, weakAcks: true,
-		Weights: with(map[Action]int{Elect: 25, Move: 10, shutDown: 6, Controller: 4, Time: 20, Control: 120, Start: 120, Flush: 80, Min: 2}),
-		Expect:  []string{"planned election", "planned removal of the leader", "planned shutdown", "weak record survived a planned change"}}
+	return Profile{Name: "planned", Nodes: 4, Replicas: 3, Steps: 1000, mostlyAcksOne: true,
+		Weights: baseWeightsWith(map[Action]int{Elect: 25, Move: 10, shutDown: 6, Controller: 4, Time: 20, Control: 120, Start: 120, Flush: 80,
+			Min: 2}),
+		Expect: []string{"planned election", "planned removal of the leader", "planned shutdown", "weak record survived a planned change"}}
 }
 
-// handOver requests leadership transfers.
-func (w *World) handOver(starts []control.Start) []*control.Transfer {
-	transfers := w.term.duties.HandOver(starts, w.image(), w.now)
+// transferLeadership requests leadership transfers.
+func (w *World) transferLeadership(starts []control.Start) []*control.Transfer {
+	transfers := w.term.reconciler.HandOver(starts, w.image(), w.now)
 	if len(starts) > 0 {
 		w.planned.transfer, w.planned.transferred = transfers[0], starts[0].LeaderEpoch
 	}
@@ -44,13 +45,13 @@ func (w *World) handOver(starts []control.Start) []*control.Transfer {
 
 // isPrepared reports whether a proposal ends a leader epoch whose leader has reported that it is ready.
 func (w *World) isPrepared(p *control.Proposal) bool {
-	ready := w.planned.transfer != nil && w.planned.transfer.Ready() && w.planned.transferred == w.head().LeaderEpoch
+	ready := w.planned.transfer != nil && w.planned.transfer.Ready() && w.planned.transferred == w.partitionState().LeaderEpoch
 	return ready && (p.Items[0].Move != nil || p.Items[0].Kind == control.KindPreferred)
 }
 
 // notePlanned records a command that has replaced the leader of old by plan.
 func (w *World) notePlanned(m *message, old *metadata.Partition) {
-	if old.Leader == metadata.NoNode || w.head().Leader == old.Leader {
+	if old.Leader == metadata.NoNode || w.partitionState().Leader == old.Leader {
 		return
 	}
 	if _, finishes := m.cmd.(*metadata.FinishChange); finishes {
@@ -70,22 +71,22 @@ func (w *World) endPlanned(epoch int32, class string) {
 
 // shutDown stops a node as the broker does after SIGTERM, or brings that closer.
 func (w *World) shutDown(n *node) {
-	if !n.current() || !w.image().Broker(n.id).Alive() || n.m.ShutdownStep() > 0 {
+	if !n.isRegistered() || !w.image().Broker(n.id).Alive() || n.replicas.ShutdownStep() > 0 {
 		return
 	}
-	p, weak := w.head(), w.planned.weak
+	p, weak := w.partitionState(), w.planned.countedAcks
 	leads := n.leader() != nil && n.leader().Epoch() == p.LeaderEpoch
 	w.apply(&metadata.FenceBrokers{Brokers: []metadata.BrokerEpoch{n.epoch()}, Draining: true, Reason: "sim"})
 	if leads && len(p.ISR) > 1 {
-		w.planned.weak = weak // this change of a broker is no fault
+		w.planned.countedAcks = weak // this change of a broker is no fault
 		w.endPlanned(p.LeaderEpoch, "planned shutdown")
 	}
 	n.stop()
 }
 
-// checkWeakAck checks a write that was acknowledged by a count, and remembers it.
-func (w *World) checkWeakAck(s *sent) {
-	last := s.result.BaseOffset + int64(len(s.names)) - 1
+// checkCountedAck checks a write that was acknowledged by a count, and remembers it.
+func (w *World) checkCountedAck(s *produceCall) {
+	last := s.result.BaseOffset + int64(len(s.recordIDs)) - 1
 	if w.planned.ended[s.epoch] && last >= int64(len(w.shadow.committed)) {
 		w.fail("I16: node %d acknowledges the uncommitted offset %d after it was replaced by plan", s.to.id, last)
 	}
@@ -94,18 +95,18 @@ func (w *World) checkWeakAck(s *sent) {
 			return
 		}
 	}
-	w.planned.weak = append(w.planned.weak, weakAck{s.epoch, last, s.names[len(s.names)-1]})
+	w.planned.countedAcks = append(w.planned.countedAcks, countedAck{s.epoch, last, s.recordIDs[len(s.recordIDs)-1]})
 }
 
 // checkSuccessor checks that a new leader has what its predecessor acknowledged, if the change was planned.
 func (w *World) checkSuccessor(n *node, epoch int32) {
 	log := n.replica().Log()
-	for _, a := range w.planned.weak {
+	for _, a := range w.planned.countedAcks {
 		if a.epoch != epoch-1 || !w.planned.ended[a.epoch] || a.offset < log.StartOffset() {
 			continue
 		}
-		if a.offset >= log.EndOffset() || w.at(log, a.offset).name != a.name {
-			w.fail("I16: node %d leads epoch %d without record %d, which was acknowledged at %d", n.id, epoch, a.name, a.offset)
+		if a.offset >= log.EndOffset() || w.entryAt(log, a.offset).recordID != a.recordID {
+			w.fail("I16: node %d leads epoch %d without record %d, which was acknowledged at %d", n.id, epoch, a.recordID, a.offset)
 		}
 		w.count("weak record survived a planned change")
 	}

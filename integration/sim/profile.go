@@ -9,7 +9,7 @@ import (
 	"cordwood/logstore/record"
 )
 
-type idOf = record.PartitionID
+type partitionID = record.PartitionID
 
 // Profile describes the schedules of one kind. Weights are relative; each step draws one action.
 type Profile struct {
@@ -35,7 +35,7 @@ type Profile struct {
 	maxLag        bool // max.compaction.lag.ms is set, so compaction may remove the last record
 	followerReads bool // consumers may fetch from followers (follower_reads.go)
 	imports       bool // the topic is imported (import.go)
-	weakAcks      bool // most plain producers use acks=1 (planned.go)
+	mostlyAcksOne bool // most plain producers use acks=1 (planned.go)
 	rollbacks     bool // disks go back to earlier copies (rollback.go)
 	tiered        bool // the nodes have a store (tier.go)
 	tieredLater   bool // a script enables tiering itself
@@ -51,7 +51,7 @@ const (
 	Deliver    Action = "deliver"    // a message moves on
 	Replay     Action = "replay"     // a node applies the next metadata
 	Time       Action = "time"       // time passes at a node
-	Control    Action = "control"    // the controller looks for something to do
+	Control    Action = "control"    // the controller runs a reconciliation pass
 	Fence      Action = "fence"      // also by mistake
 	Unfence    Action = "unfence"    //
 	Kill       Action = "kill"       // SIGKILL
@@ -72,12 +72,12 @@ const (
 	Controller Action = "controller" // another controller takes over and knows nothing
 	Rot        Action = "rot"        // a bit flips in a segment on disk
 	Fail       Action = "fail"       // the next calls to a disk fail
-	Full       Action = "full"       // a disk becomes full, or has room again
+	Full       Action = "full"       // a disk becomes full, or has space again
 	Clean      Action = "clean"      // a node compacts its log
-	Read       Action = "read"       // a consumer reads on
+	Read       Action = "read"       // a consumer fetches its next records
 	Copy       Action = "copy"       // an operator copies a node's disk
 	Restore    Action = "restore"    // and brings the copy back later
-	Group      Action = "group"      // a consumer or a member asks the coordinator
+	Group      Action = "group"      // a consumer or a member sends a request to the coordinator
 	Coordinate Action = "coordinate" // a coordinator does something
 	Lag        Action = "lag"        // a node learns nothing new for a while
 
@@ -87,15 +87,15 @@ const (
 	slowDown   Action = "slow"      // a node's heartbeats begin to time out, or arrive again
 )
 
-// base returns the weights that every schedule needs to make progress.
-func base() map[Action]int {
+// baseWeights returns the weights that every schedule needs to make progress.
+func baseWeights() map[Action]int {
 	return map[Action]int{
 		Produce: 120, Ask: 200, Deliver: 340, Replay: 160, Time: 30, Control: 50, Unfence: 70, Start: 30, Flush: 30, Checkpoint: 8,
 	}
 }
 
-func with(more map[Action]int) map[Action]int {
-	w := base()
+func baseWeightsWith(more map[Action]int) map[Action]int {
+	w := baseWeights()
 	for a, n := range more {
 		w[a] = n
 	}
@@ -113,7 +113,7 @@ func Profiles() []Profile {
 		for a, n := range more {
 			all[a] = n
 		}
-		return with(all)
+		return baseWeightsWith(all)
 	}
 	both := []string{"produce", "acked", "committed", "answer", "streamed ahead", "kill", "power loss"}
 	return append([]Profile{
@@ -122,7 +122,8 @@ func Profiles() []Profile {
 			Expect: append([]string{"cleaned", "read to the end", "tombstone gone", "marker gone", "old disk", "started over", "unsafe election",
 				"healed and cleaned"}, both...)},
 		{Name: "groups", Nodes: 3, Replicas: 3, Groups: true, Durability: metadata.DurabilityDisk, Steps: 2000,
-			Weights: with(map[Action]int{Produce: 0, Group: 150, Coordinate: 200, Ask: 300, Deliver: 500, Flush: 250, Time: 20, Clean: 15,
+			Weights: baseWeightsWith(map[Action]int{Produce: 0, Group: 150, Coordinate: 200, Ask: 300, Deliver: 500, Flush: 250, Time: 20,
+				Clean:    15,
 				Election: 3, Elect: 3, Kill: 1, Power: 1, Fence: 2, Full: 1, Lag: 8}),
 			Expect: []string{"offset committed", "offset fetched", "offset deleted", "given up", "groups loaded",
 				"member joined", "member synced", "cleaned", "disk full", "kill", "power loss", "healed"}},
@@ -135,7 +136,8 @@ func Profiles() []Profile {
 		{Name: "quorum5", Nodes: 5, Replicas: 5, Rule: metadata.RuleQuorum, Durability: metadata.DurabilityMemory, Steps: 900,
 			Weights: mix(map[Action]int{Fence: 14, Kill: 6, Power: 8, Election: 10}),
 			Expect:  append([]string{"elected quorum", "untrusted"}, both...)},
-		{Name: "elections", Nodes: 3, Replicas: 3, Rule: metadata.RuleQuorum, Durability: metadata.DurabilityMemory, Steps: 700, // fig. 8
+		// Frequent elections reach figure 8 of the Raft paper: a record of an older epoch is on a majority, and is still replaced.
+		{Name: "elections", Nodes: 3, Replicas: 3, Rule: metadata.RuleQuorum, Durability: metadata.DurabilityMemory, Steps: 700,
 			Weights: mix(map[Action]int{Election: 60, Produce: 60, Kill: 2, Power: 1, Deliver: 260}),
 			Expect:  []string{"elected quorum", "acked", "committed"}},
 		{Name: "disk", Nodes: 3, Replicas: 3, Durability: metadata.DurabilityDisk, Steps: 700,
@@ -149,7 +151,7 @@ func Profiles() []Profile {
 			Weights: mix(map[Action]int{Move: 25, Cancel: 8, Ask: 260}),
 			Expect:  append([]string{"move begun", "joint", "move finished", "move cancelled"}, both...)},
 		{Name: "readd", Nodes: 4, Replicas: 3, Rule: metadata.RuleQuorum, Durability: metadata.DurabilityMemory, Steps: 1000,
-			Weights: with(map[Action]int{Move: 40, Cancel: 12, Ask: 280, Kill: 2, Fence: 4}),
+			Weights: baseWeightsWith(map[Action]int{Move: 40, Cancel: 12, Ask: 280, Kill: 2, Fence: 4}),
 			Expect:  []string{"move begun", "joint", "move finished", "acked"}},
 		{Name: "redirects", Nodes: 5, Replicas: 3, Steps: 1000,
 			Weights: mix(map[Action]int{Move: 25, redirect: 8, setMinAcks: 6, Min: 3, Ask: 260, Flush: 100}),
@@ -158,7 +160,8 @@ func Profiles() []Profile {
 			Weights: mix(map[Action]int{slowDown: 15, Lag: 10, Power: 6, Election: 15, Durability: 3, Flush: 80, Produce: 40}),
 			Expect:  append([]string{"heartbeat timed out", "untrusted"}, both...)},
 		{Name: "handovers", Nodes: 4, Replicas: 3, Rule: metadata.RuleQuorum, Durability: metadata.DurabilityMemory, Steps: 1000,
-			Weights: with(map[Action]int{Elect: 25, Controller: 8, Move: 4, Cancel: 2, Time: 45, Control: 90, Kill: 1, Power: 1, Fence: 3}),
+			Weights: baseWeightsWith(map[Action]int{Elect: 25, Controller: 8, Move: 4, Cancel: 2, Time: 45, Control: 90, Kill: 1, Power: 1,
+				Fence: 3}),
 			Expect: []string{"handover", "successor ready", "leadership move", "leadership moved to its target", "leadership moved elsewhere",
 				"elect preferred", "elect named", "controller ends in a handover", "controller ends in a move of leadership",
 				"controller ends in an operator's election", "controller ends in a reassignment", "acked", "committed"}},
@@ -189,7 +192,7 @@ func Swarm(rng *rand.Rand) Profile {
 	if rng.IntN(4) == 0 {
 		p.Replicas = 5
 	}
-	p.Weights = base()
+	p.Weights = baseWeights()
 	for _, a := range []Action{
 		Fence, Kill, Power, Stop, RaiseStart, Rule, Durability, Min, Move, Cancel, Election, Controller, Elect, redirect,
 	} {
@@ -200,8 +203,8 @@ func Swarm(rng *rand.Rand) Profile {
 	return p
 }
 
-// rots reports whether bytes on disk may change by themselves.
-func (p Profile) rots() bool { return p.Weights[Rot]+p.Weights[Fail] > 0 }
+// damagesDisks reports whether bytes on disk may change by themselves.
+func (p Profile) damagesDisks() bool { return p.Weights[Rot]+p.Weights[Fail] > 0 }
 
 func (w *World) clock() time.Time { return w.now }
 

@@ -16,7 +16,7 @@ import (
 	"cordwood/logstore/vfs"
 )
 
-// This file holds the words of fsm/promise against the code that ships. It writes one record, lets as few replicas copy it as its
+// This file checks the statements of fsm/promise against the code that ships. It writes one record, lets as few replicas copy it as its
 // acknowledgement allows, fails some nodes, and lets the cluster recover in the order that is worst for the record. A slow replica is
 // no failure: it can happen at any time.
 
@@ -52,7 +52,7 @@ func TestPromisesHoldInBothDirections(t *testing.T) {
 			t.Log(strings.Join(p.Lines(), "\n"))
 			withAll, withLower := readLosses(t, topic, p.LostWith)
 			withAll.survives = readSurvivals(t, topic, p.Survives)
-			committed := newTrial(t, topic, all)
+			committed := newTrial(t, topic, acksAll)
 			committed.checkClaims(withAll)
 			committed.checkAcknowledgement(p.AcknowledgedWhen)
 			committed.checkBlocked(p.BlockedBy)
@@ -200,41 +200,41 @@ func (r *trial) inWorld(do func(w *World)) {
 	configs := map[string]string{metadata.SettingUncleanElection: strconv.FormatBool(topic.UncleanElection)}
 	configs[metadata.SettingMinAcks] = topic.MinAcks
 	w = NewScripted(Setup{Replicas: topic.Replicas, MinISR: topic.MinISR, Rule: topic.Rule, Durability: topic.Durability, KeepLeaders: true})
-	require.NoError(r.t, w.alter(metadata.TopicConfigChange{Set: configs}))
+	require.NoError(r.t, w.alterTopic(metadata.TopicConfigChange{Set: configs}))
 	if topic.ExemptsAcksAll {
 		w.image().TopicByID(w.id.Topic).StrictAcks = false // worlds start at the latest level; no node has applied this image yet
 	}
-	w.learn()
+	w.applyMetadata()
 	w.copyTo(w.ids())
 	do(w)
 }
 
-// copyTo lets some nodes fetch and flush what there is. It takes fewer rounds than sync, and leaves the other nodes' disks alone.
+// copyTo lets some nodes fetch and flush what there is. It takes fewer rounds than replicateTo, and leaves the other nodes' disks alone.
 func (w *World) copyTo(ids []int32) {
 	for range 3 {
 		for _, id := range ids {
-			w.round(id)
+			w.fetchOnce(id)
 		}
-		if w.head().Durability == metadata.DurabilityDisk {
-			w.flushes(ids...)
+		if w.partitionState().Durability == metadata.DurabilityDisk {
+			w.flushNodes(ids...)
 		}
 	}
 }
 
 // write produces a record that only the holders can copy, and stops as soon as it is acknowledged.
-func (r *trial) write(w *World, at placement) *sent {
+func (r *trial) write(w *World, at placement) *produceCall {
 	holders, others := w.ids()[:at.holders], w.ids()[at.holders:]
 	if at.fenced {
-		w.out(others...)
-		w.learn()
+		w.fenceNodes(others...)
+		w.applyMetadata()
 	}
-	s := w.put(A, r.acks)
+	s := w.produceOne(A, r.acks)
 	if !s.done {
 		w.copyTo(holders)
 	}
 	if at.fenced {
-		w.in(others...)
-		w.learn()
+		w.unfenceNodes(others...)
+		w.applyMetadata()
 	}
 	return s
 }
@@ -288,34 +288,34 @@ func (r *trial) loses(at placement, f failure, victims []int32) (lost bool) {
 	r.inWorld(func(w *World) {
 		s := r.write(w, at)
 		require.True(r.t, s.acked())
-		w.inflict(f, victims)
+		w.injectFailure(f, victims)
 		keeps := func(id int32) bool { return int(id) <= at.holders && (!slices.Contains(victims, id) || f == nodeDown) }
 		for _, id := range w.ids() {
 			if keeps(id) {
-				w.cut(id, controller) // slow to report, but not fenced
+				w.disconnect(id, controller) // slow to report, but not fenced
 			}
 		}
-		w.out(victims...)
+		w.fenceNodes(victims...)
 		w.electWorst(keeps)
 		for _, id := range slices.Backward(victims) {
-			w.boot(id)
+			w.startNodes(id)
 			w.electWorst(keeps)
 		}
 		w.heal()
-		lost = !slices.Contains(reads(r.t, w, w.head().Leader), s.names[0])
+		lost = !slices.Contains(consumeAll(r.t, w, w.partitionState().Leader), s.recordIDs[0])
 	})
 	return lost
 }
 
-func (w *World) inflict(f failure, victims []int32) {
+func (w *World) injectFailure(f failure, victims []int32) {
 	if f == nodeDown {
 		w.kill(victims...)
 		return
 	}
-	w.power(victims...)
+	w.cutPower(victims...)
 	for _, id := range victims {
 		if n := w.node(id); f == diskLoss {
-			n.disk, n.older = vfs.NewMem(w.clock), true
+			n.disk, n.hasOlderDisk = vfs.NewMem(w.clock), true
 		}
 	}
 }
@@ -323,16 +323,16 @@ func (w *World) inflict(f failure, victims []int32) {
 // electWorst runs the controller. The isr rule may choose any in-sync replica after a failure, so it is made to choose one without the
 // record.
 func (w *World) electWorst(keeps func(id int32) bool) {
-	if p := w.head(); p.Rule == metadata.RuleISR && p.Leader != A && p.Leader != metadata.NoNode && keeps(p.Leader) {
+	if p := w.partitionState(); p.Rule == metadata.RuleISR && p.Leader != A && p.Leader != metadata.NoNode && keeps(p.Leader) {
 		if i := slices.IndexFunc(p.ISR, func(id int32) bool { return !keeps(id) }); i >= 0 {
-			if err := w.elect(p.ISR[i]); err != nil {
+			if err := w.electFromISR(p.ISR[i]); err != nil {
 				w.fail("node %d of the ISR cannot be elected: %v", p.ISR[i], err)
 			}
 		}
 	}
 	for range 2 {
 		w.runController()
-		w.pass(2 * time.Second) // longer than an election waits for the preferred replica
+		w.advanceTime(2 * time.Second) // longer than an election waits for the preferred replica
 	}
 }
 
@@ -406,8 +406,8 @@ func (r *trial) checkNeedsAlive(need int) {
 		return
 	}
 	r.inWorld(func(w *World) {
-		end := w.end(A)
-		require.True(r.t, r.write(w, placement{holders: need - 1, fenced: true}).refused())
-		require.Equal(r.t, end, w.end(A))
+		end := w.logEnd(A)
+		require.True(r.t, r.write(w, placement{holders: need - 1, fenced: true}).rejected())
+		require.Equal(r.t, end, w.logEnd(A))
 	})
 }

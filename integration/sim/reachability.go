@@ -7,8 +7,9 @@ const blockPort Action = "block port"
 
 func unreachableProfile() Profile {
 	return Profile{Name: "unreachable", Nodes: 3, Replicas: 3, Steps: 900,
-		Weights: with(map[Action]int{blockPort: 12, Control: 120, Time: 45, Elect: 8, Controller: 2, Flush: 80, Kill: 2, Power: 1, Fence: 3}),
-		Expect:  []string{"port blocked", "leader unreachable", "command depose unreachable leaders", "acked", "committed"}}
+		Weights: baseWeightsWith(map[Action]int{blockPort: 12, Control: 120, Time: 45, Elect: 8, Controller: 2, Flush: 80, Kill: 2, Power: 1,
+			Fence: 3}),
+		Expect: []string{"port blocked", "leader unreachable", "command depose unreachable leaders", "acked", "committed"}}
 }
 
 // togglePort runs blockPort.
@@ -24,19 +25,19 @@ func (n *node) accepts() bool { return n.up() && (!n.portBlocked || n.w.healing)
 // reportProbes delivers to the controller which nodes each broker cannot reach.
 func (w *World) reportProbes() {
 	for _, n := range w.nodes {
-		if !n.current() || !w.reaches(n.id, controller) {
+		if !n.isRegistered() || !w.reaches(n.id, controller) {
 			continue
 		}
 		var unreachable []metadata.BrokerEpoch
 		for _, peer := range w.nodes {
-			if peer != n && peer.current() && !peer.accepts() {
+			if peer != n && peer.isRegistered() && !peer.accepts() {
 				unreachable = append(unreachable, peer.epoch())
 			}
 		}
-		w.term.duties.NoteUnreachable(n.epoch(), unreachable, w.now)
+		w.term.reconciler.NoteUnreachable(n.epoch(), unreachable, w.now)
 	}
-	for _, id := range w.term.duties.Unreachable() {
-		if id == w.head().Leader {
+	for _, id := range w.term.reconciler.Unreachable() {
+		if id == w.partitionState().Leader {
 			w.count("leader unreachable")
 		}
 	}

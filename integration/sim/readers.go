@@ -24,16 +24,16 @@ const (
 
 // subscriber is a member of such a group. It consumes its latest assignment.
 type subscriber struct {
-	id     string
-	epoch  int32
-	reads  []int32   // partitions of readTopic
-	heard  time.Time // when it sent the last heartbeat that was answered
-	losses int       // unsafe elections until then
-	open   *request
+	id              string
+	epoch           int32
+	assignment      []int32   // partitions of readTopic
+	lastHeartbeat   time.Time // when it sent the last heartbeat that got a response
+	unsafeElections int       // unsafe elections until then
+	open            *groupRequest
 }
 
-// readable is the metadata that the groups see: one topic, whose partitions grow.
-func readable(partitions int) *metadata.Image {
+// subscribedTopicImage is the metadata that the groups see: one topic, whose partitions grow.
+func subscribedTopicImage(partitions int) *metadata.Image {
 	return singleNodeImage(singleNodeTopic(readTopic, partitions))
 }
 
@@ -63,11 +63,11 @@ func singleNodeImage(topics ...metadata.NewTopic) *metadata.Image {
 	return st.Image()
 }
 
-// grow adds partitions to the topic that the readers read, and notifies some coordinators.
-func (w *World) grow() {
+// addPartitions adds partitions to the topic that the readers read, and notifies some coordinators.
+func (w *World) addPartitions() {
 	g := &w.groups
 	if n := len(g.image.Topic(readTopic).Partitions); n < readTopicMax {
-		g.image = readable(n + 1)
+		g.image = subscribedTopicImage(n + 1)
 		w.count("topic grown")
 	}
 	for _, n := range w.nodes {
@@ -77,45 +77,45 @@ func (w *World) grow() {
 	}
 }
 
-// heartbeat lets a reader send its next heartbeat to a node.
-func (w *World) heartbeat(n *node, r *subscriber) {
-	if r.open.waits() && w.rng.IntN(10) > 0 {
+// consumerHeartbeat lets a reader send its next heartbeat to a node.
+func (w *World) consumerHeartbeat(n *node, r *subscriber) {
+	if r.open.awaitsResponse() && w.rng.IntN(10) > 0 {
 		return
 	}
-	w.giveUp(r.open) // the answer may be lost, and the heartbeat count
+	w.abandonRequest(r.open) // the heartbeat may take effect although its response is lost
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	req.Version, req.Group, req.MemberID, req.MemberEpoch = 1, readersGroup, r.id, r.epoch
 	// Who is heard may keep partitions that it has to give up for that long.
 	req.RebalanceTimeoutMillis = int32(group.DefaultOptions().ConsumerSession.Milliseconds())
 	req.SubscribedTopicNames = []string{readTopic}
 	req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
-	if len(r.reads) > 0 {
+	if len(r.assignment) > 0 {
 		req.Topics = append(req.Topics, kmsg.ConsumerGroupHeartbeatRequestTopic{
-			TopicID: w.groups.image.Topic(readTopic).ID, Partitions: slices.Clone(r.reads),
+			TopicID: w.groups.image.Topic(readTopic).ID, Partitions: slices.Clone(r.assignment),
 		})
 	}
 	if r.epoch > 0 && w.rng.IntN(15) == 0 {
-		req.MemberEpoch, r.reads, r.epoch = -1, nil, 0 // it has stopped reading, and says so once
-		r.id += "'"                                    // as clients do: the request may arrive late
+		req.MemberEpoch, r.assignment, r.epoch = -1, nil, 0 // it has stopped reading, and says so once
+		r.id += "'"                                         // as clients do: the request may arrive late
 	}
 	sent := w.now
-	w.post(n, &r.open, req, readersGroup, func(by *request, resp kmsg.Response) {
+	w.sendToCoordinator(n, &r.open, req, readersGroup, func(by *groupRequest, resp kmsg.Response) {
 		a := resp.(*kmsg.ConsumerGroupHeartbeatResponse)
 		switch a.ErrorCode {
 		case 0:
 			if a.MemberEpoch > 0 {
 				w.count("reader heard")
-				r.epoch, r.heard, r.losses = a.MemberEpoch, sent, by.losses
-				w.assigned(by.to, r, a.Assignment)
+				r.epoch, r.lastHeartbeat, r.unsafeElections = a.MemberEpoch, sent, by.unsafeElections
+				w.checkAssignment(by.to, r, a.Assignment)
 			}
 		case kerr.UnknownMemberID.Code, kerr.FencedMemberEpoch.Code, kerr.GroupIDNotFound.Code:
-			r.epoch, r.reads = 0, nil
+			r.epoch, r.assignment = 0, nil
 		}
 	})
 }
 
-// assigned records a member's assignment and checks that no other member owns those partitions.
-func (w *World) assigned(by *node, r *subscriber, a *kmsg.ConsumerGroupHeartbeatResponseAssignment) {
+// checkAssignment records a member's assignment and checks that no other member owns those partitions.
+func (w *World) checkAssignment(by *node, r *subscriber, a *kmsg.ConsumerGroupHeartbeatResponseAssignment) {
 	if a == nil {
 		return
 	}
@@ -124,16 +124,16 @@ func (w *World) assigned(by *node, r *subscriber, a *kmsg.ConsumerGroupHeartbeat
 		next = append(next, t.Partitions...)
 	}
 	for _, p := range next {
-		if slices.Contains(r.reads, p) {
+		if slices.Contains(r.assignment, p) {
 			continue
 		}
 		w.count("partition handed out")
 		for _, x := range w.groups.readers {
-			alive := w.now.Sub(x.heard) < group.DefaultOptions().ConsumerSession && x.losses == w.shadow.losses
-			if x != r && alive && r.losses == w.shadow.losses && slices.Contains(x.reads, p) {
+			alive := w.now.Sub(x.lastHeartbeat) < group.DefaultOptions().ConsumerSession && x.unsafeElections == w.shadow.unsafeElections
+			if x != r && alive && r.unsafeElections == w.shadow.unsafeElections && slices.Contains(x.assignment, p) {
 				w.fail("G4: node %d lets %s read partition %d, which %s reads in epoch %d", by.id, r.id, p, x.id, x.epoch)
 			}
 		}
 	}
-	r.reads = next
+	r.assignment = next
 }

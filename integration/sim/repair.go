@@ -36,11 +36,13 @@ const partitionDir = "/data/t-0"
 func repairProfiles() []Profile {
 	return []Profile{
 		{Name: "ranges", Nodes: 3, Replicas: 3, Steps: 800,
-			Weights: with(map[Action]int{Rot: 40, scrubLog: 25, repairRanges: 50, Kill: 3, Stop: 3, Fence: 5, Election: 5, RaiseStart: 2,
-				Full: 2, Flush: 80}),
+			Weights: baseWeightsWith(map[Action]int{Rot: 40, scrubLog: 25, repairRanges: 50, Kill: 3, Stop: 3, Fence: 5, Election: 5,
+				RaiseStart: 2,
+				Full:       2, Flush: 80}),
 			Expect: []string{"rot", "range repaired", "range given up", "acked"}},
 		{Name: "compacted ranges", Nodes: 3, Replicas: 3, Compact: true, Steps: 900,
-			Weights: with(map[Action]int{rotAndRepair: 50, Clean: 50, Read: 60, Copy: 6, Restore: 3, Time: 60, Election: 6, Flush: 60, Kill: 4,
+			Weights: baseWeightsWith(map[Action]int{rotAndRepair: 50, Clean: 50, Read: 60, Copy: 6, Restore: 3, Time: 60, Election: 6, Flush: 60,
+				Kill:  4,
 				Power: 2, Fence: 6}),
 			Expect: []string{"range repaired", "tombstone gone", "healed and cleaned"}},
 	}
@@ -51,12 +53,12 @@ func (n *node) fetchBatches(_ context.Context, id int32, q partition.RepairReque
 	w := n.w
 	lost := !w.healing && !w.Profile.Scripted && w.chance(20)
 	if donor := w.node(id); donor.up() && w.reaches(n.id, id) && !lost {
-		return donor.m.SupplyBatches(q), nil
+		return donor.replicas.SupplyBatches(q), nil
 	}
 	return partition.RepairResponse{}, context.DeadlineExceeded
 }
 
-// scrub checks R1 and then scrubs the node's log. It reports whether that is intact.
+// scrub checks that a verified read returns no damaged batch (R1), and then scrubs the node's log. It reports whether that is intact.
 func (n *node) scrub() bool {
 	p := n.replica()
 	if p == nil {
@@ -64,7 +66,7 @@ func (n *node) scrub() bool {
 	}
 	l := p.Log()
 	l.VerifyAllReads()
-	if _, err := read(l, l.StartOffset(), l.EndOffset()); errors.Is(err, record.ErrCorruptBatch) {
+	if _, err := readEntries(l, l.StartOffset(), l.EndOffset()); errors.Is(err, record.ErrCorruptBatch) {
 		n.w.fail("R1: node %d serves a damaged batch", n.id)
 	}
 	if _, err := l.Scrub(logstore.ScrubOptions{Throttle: func(int) error { return nil }}); err != nil {
@@ -79,11 +81,11 @@ func (n *node) repair() {
 	if n.replica() == nil || len(n.dir.LogsToRepair()) == 0 {
 		return
 	}
-	before, _ := n.m.RepairCounts()
-	damaged := n.m.DamagedRanges(n.replica().Log())
-	n.m.RepairStep()
-	n.w.note("node %d repairs %v, which leaves %v", n.id, damaged, n.m.DamagedRanges(n.replica().Log()))
-	if after, _ := n.m.RepairCounts(); after > before {
+	before, _ := n.replicas.RepairCounts()
+	damaged := n.replicas.DamagedRanges(n.replica().Log())
+	n.replicas.RepairStep()
+	n.w.note("node %d repairs %v, which leaves %v", n.id, damaged, n.replicas.DamagedRanges(n.replica().Log()))
+	if after, _ := n.replicas.RepairCounts(); after > before {
 		n.w.count("range repaired")
 	}
 	n.tick()
@@ -127,7 +129,7 @@ func (w *World) restoreLastCopies() {
 		awaitsOperator := func(r partition.DamagedRange) bool {
 			return r.From == from && r.Blocker == partition.RepairAwaitsOperator
 		}
-		if !slices.ContainsFunc(n.m.DamagedRanges(l), awaitsOperator) || slices.ContainsFunc(w.head().Replicas, hasCopy) {
+		if !slices.ContainsFunc(n.replicas.DamagedRanges(l), awaitsOperator) || slices.ContainsFunc(w.partitionState().Replicas, hasCopy) {
 			continue
 		}
 		if _, err := l.Repair(d, findBatch(w.beforeRot, from, epoch), l.Compacted()); err != nil {
@@ -194,10 +196,10 @@ func betweenDamagedHeaders(b []byte, offset int64) bool {
 	return before && after
 }
 
-// checkGivenUp checks R2.
+// checkGivenUp checks that no replica has an intact copy of a range that is given up (R2).
 func (w *World) checkGivenUp(r *metadata.LostRange) {
 	w.count("range given up")
-	for _, id := range w.head().Replicas {
+	for _, id := range w.partitionState().Replicas {
 		n := w.node(id)
 		for offset := max(r.From, w.tier.deleted); offset < r.End; offset++ {
 			files := slices.DeleteFunc(n.segmentFiles(partitionDir), func(b []byte) bool { return betweenDamagedHeaders(b, offset) })
@@ -210,7 +212,7 @@ func (w *World) checkGivenUp(r *metadata.LostRange) {
 
 // givenUp reports whether the metadata has a record as lost.
 func (w *World) givenUp(offset int64, epoch int32) bool {
-	return slices.ContainsFunc(w.head().Lost, func(r metadata.LostRange) bool {
+	return slices.ContainsFunc(w.partitionState().Lost, func(r metadata.LostRange) bool {
 		return r.Epoch == epoch && r.From <= offset && offset < r.End
 	})
 }
@@ -219,7 +221,7 @@ func (w *World) givenUp(offset int64, epoch int32) bool {
 func (w *World) withoutGivenUp(entries []entry, from int64) []entry {
 	for i, e := range entries {
 		if w.givenUp(from+int64(i), e.epoch) {
-			entries[i].name = -1
+			entries[i].recordID = -1
 		}
 	}
 	return entries

@@ -38,8 +38,9 @@ func rollbacksProfile() Profile {
 
 // drawRollbacks crosses rollbacks with a random set of other features and faults.
 func drawRollbacks(p Profile, rng *rand.Rand) Profile {
-	p.Weights = with(map[Action]int{nextPhase: 30, converge: 70, progress: 40, failOver: pick(rng, 15, 40), straggle: pick(rng, 0, 20),
-		outage: pick(rng, 0, 15, 40), flipFlop: pick(rng, 0, 0, 20), restartAll: pick(rng, 0, 15), Start: 60, Election: 6, Fence: 6, Kill: 5,
+	p.Weights = baseWeightsWith(map[Action]int{nextPhase: 30, converge: 70, progress: 40, failOver: pick(rng, 15, 40),
+		straggle: pick(rng, 0, 20),
+		outage:   pick(rng, 0, 15, 40), flipFlop: pick(rng, 0, 0, 20), restartAll: pick(rng, 0, 15), Start: 60, Election: 6, Fence: 6, Kill: 5,
 		Stop: 2, Checkpoint: 30})
 	switch rng.IntN(5) {
 	case 0:
@@ -85,8 +86,8 @@ type diskCopies struct {
 	index         uint64
 	disks         []*vfs.Mem // by node id - 1
 	boots         []int
-	committed     map[int64]fact
-	everCommitted map[fact]bool
+	committed     map[int64]diskRecord
+	everCommitted map[diskRecord]bool
 	reportedFrom  int64 // see ledger
 }
 
@@ -98,7 +99,7 @@ type staleDisk struct {
 }
 
 func (w *World) awaitsRestoreCheck() bool {
-	return slices.ContainsFunc(w.nodes, func(n *node) bool { return n.stale != nil || n.older })
+	return slices.ContainsFunc(w.nodes, func(n *node) bool { return n.stale != nil || n.hasOlderDisk })
 }
 
 func (w *World) stepRollbacks(a Action) {
@@ -110,7 +111,7 @@ func (w *World) stepRollbacks(a Action) {
 	case flipFlop:
 		w.flipFlop()
 	case failOver:
-		if leader := w.head().Leader; leader != metadata.NoNode {
+		if leader := w.partitionState().Leader; leader != metadata.NoNode {
 			w.fence(w.node(leader))
 		}
 	case restartAll:
@@ -133,7 +134,7 @@ func (w *World) converge() {
 }
 
 func (w *World) flipFlop() {
-	former, other := w.currentLeader(), w.any()
+	former, other := w.currentLeader(), w.randomNode()
 	if former == nil || former == other {
 		return
 	}
@@ -143,19 +144,19 @@ func (w *World) flipFlop() {
 	if w.Profile.Weights[RaiseStart] > 0 {
 		w.raiseStart(former)
 	}
-	w.outage(other)
+	w.electSoleSurvivor(other)
 	w.tier.straggler = former.id
 	w.converge()
-	w.outage(former)
+	w.electSoleSurvivor(former)
 }
 
-// thaw lets the frozen nodes start. Sometimes one is elected before it has met a leader.
-func (w *World) thaw() {
+// allowFrozenStarts lets the frozen nodes start. Sometimes one is elected before it has met a leader.
+func (w *World) allowFrozenStarts() {
 	w.rollbacks.thawed = true
 	for _, n := range w.nodes {
 		if !n.up() && w.chance(40) {
 			n.start()
-			w.outage(n)
+			w.electSoleSurvivor(n)
 		}
 	}
 }
@@ -164,7 +165,7 @@ func (w *World) nextPhase() {
 	r := &w.rollbacks
 	switch {
 	case r.forked:
-		w.thaw()
+		w.allowFrozenStarts()
 	case w.awaitsRestoreCheck():
 	case r.copies == nil:
 		w.copyAllDisks()
@@ -186,7 +187,7 @@ func (w *World) startAll() {
 // missesDispute reports whether a node has yet to learn that a log of another history was elected. Until then it would repair damage with
 // the winner's records, a limit that docs/reference/recovery.md states.
 func (n *node) missesDispute() bool {
-	disputed := n.w.head().Disputed
+	disputed := n.w.partitionState().Disputed
 	return disputed != nil && n.replica().Log().AppliedLoss() < disputed.Before
 }
 
@@ -198,16 +199,16 @@ func (n *node) staysFrozen() bool {
 func (w *World) copyAllDisks() {
 	r := &w.rollbacks
 	var snapshot bytes.Buffer
-	if err := w.st.Encode(&snapshot); err != nil {
+	if err := w.state.Encode(&snapshot); err != nil {
 		w.fail("snapshot: %v", err)
 	}
 	r.copies = &diskCopies{metadata: snapshot.Bytes(), image: w.image(), index: w.index, committed: maps.Clone(r.committed),
 		everCommitted: maps.Clone(r.everCommitted), reportedFrom: r.reportedFrom}
 	for _, n := range w.nodes {
 		r.copies.disks = append(r.copies.disks, n.disk.Crash(vfs.CrashKeep, 1))
-		r.copies.boots = append(r.copies.boots, n.boot)
+		r.copies.boots = append(r.copies.boots, n.bootCount)
 	}
-	w.note("all disks are copied: %s", w.brief())
+	w.note("all disks are copied: %s", w.describePartition())
 }
 
 // rollBackNodes brings back the copies of some nodes: as new files, which a node notices, or in place.
@@ -218,15 +219,15 @@ func (w *World) rollBackNodes() {
 	count := pick(w.rng, 1, majority, majority, majority, majority, majority, len(nodes))
 	if count < majority {
 		w.count("minority restored")
-		nodes[0].takeCopy(inPlace)
-		nodes[0].stale, nodes[0].older = &staleDisk{rollback: rejoin.LostWrites}, true
+		nodes[0].rollBackDisk(inPlace)
+		nodes[0].stale, nodes[0].hasOlderDisk = &staleDisk{rollback: rejoin.LostWrites}, true
 		return
 	}
 	for _, n := range nodes[count:] {
 		n.freeze()
 	}
 	for _, n := range nodes[:count] {
-		n.takeCopy(inPlace)
+		n.rollBackDisk(inPlace)
 		n.stale = &staleDisk{adopt: !inPlace} // nobody who knows of a rollback in place is running
 	}
 	switch {
@@ -244,8 +245,8 @@ func (w *World) rollBackNodes() {
 	}
 }
 
-// takeCopy replaces a node's disk.
-func (n *node) takeCopy(inPlace bool) {
+// rollBackDisk replaces a node's disk.
+func (n *node) rollBackDisk(inPlace bool) {
 	w, copies := n.w, n.w.rollbacks.copies
 	if n.up() {
 		n.crash(vfs.CrashKeep)
@@ -253,10 +254,10 @@ func (n *node) takeCopy(inPlace bool) {
 	w.note("node %d gets its copy back (in place: %v)", n.id, inPlace)
 	disk := copies.disks[n.id-1]
 	if inPlace {
-		n.disk, n.boot = disk.Crash(vfs.CrashKeep, 1), copies.boots[n.id-1]
+		n.disk, n.bootCount = disk.Crash(vfs.CrashKeep, 1), copies.boots[n.id-1]
 	} else {
 		n.disk = disk.Copy().Crash(vfs.CrashLose, 1)
-		n.boot++
+		n.bootCount++
 	}
 }
 
@@ -280,39 +281,39 @@ func (w *World) forkMetadata() {
 	common := r.copies.index
 	r.lost = rejoin.History{{Term: 1, Start: 1, First: 1, Last: w.index}}
 	r.present = rejoin.History{{Term: 1, Start: 1, First: 1, Last: common}, {Term: 2, Start: common + 1, First: common + 1, Last: common + 1}}
-	r.forked, r.lostEpoch = true, w.head().LeaderEpoch
+	r.forked, r.lostEpoch = true, w.partitionState().LeaderEpoch
 	r.fork(r.copies)
 	state, err := metadata.DecodeState(bytes.NewReader(r.copies.metadata))
 	if err != nil {
 		w.fail("restore the metadata: %v", err)
 	}
 	state.Publish()
-	w.st, w.index, w.net = state, common, nil
+	w.state, w.index, w.net = state, common, nil
 	w.images, w.deltas = []*metadata.Image{w.image()}, []metadata.Delta{{}}
 	w.shadow.leaders, w.planned, w.tier.straggler = map[int32]int32{}, plannedChanges{}, 0
-	w.clients.idem.leader, r.lossEpoch = 0, w.head().LossEpoch
+	w.clients.idempotent.leaderEpoch, r.lossEpoch = 0, w.partitionState().LossEpoch
 	w.newTerm()
-	w.note("the metadata goes back: %s", w.brief())
+	w.note("the metadata goes back: %s", w.describePartition())
 }
 
 // checkRestore runs the restore check on an open directory. It returns false if the node has renewed the directory, and must open it again.
 func (n *node) checkRestore(dir *logstore.Dir, found logstore.Inspection) bool {
 	w, r, stale := n.w, &n.w.rollbacks, n.stale
-	facts := rejoin.Facts{Self: rejoin.Member{NodeID: n.id}, Copied: dir.Copied(), Adopt: stale.adopt, Rollback: stale.rollback}
+	restoreFacts := rejoin.Facts{Self: rejoin.Member{NodeID: n.id}, Copied: dir.Copied(), Adopt: stale.adopt, Rollback: stale.rollback}
 	for _, peer := range w.nodes {
 		member := rejoin.Member{NodeID: peer.id}
-		facts.Voters = append(facts.Voters, member)
+		restoreFacts.Voters = append(restoreFacts.Voters, member)
 		if peer == n || peer.stale != nil && peer.stale.frozen {
 			continue
 		}
 		report := rejoin.Report{Member: member, Leads: !stale.adopt, Voters: len(w.nodes), History: r.present}
 		if stale.frozen && r.lost.ForkedFrom(report.History) {
-			facts.Forked = append(facts.Forked, report)
+			restoreFacts.Forked = append(restoreFacts.Forked, report)
 		} else {
-			facts.Responses = append(facts.Responses, report)
+			restoreFacts.Responses = append(restoreFacts.Responses, report)
 		}
 	}
-	action, why := rejoin.Decide(facts)
+	action, why := rejoin.Decide(restoreFacts)
 	w.note("node %d checks its directory: action %d, %s", n.id, action, why)
 	switch action {
 	case rejoin.ActNone:
@@ -326,7 +327,7 @@ func (n *node) checkRestore(dir *logstore.Dir, found logstore.Inspection) bool {
 		r.adopted = true
 		return true
 	case rejoin.ActFork:
-		n.markForked(found, facts.Forked)
+		n.markForked(found, restoreFacts.Forked)
 	case rejoin.ActRejoin:
 	default:
 		w.fail("node %d cannot start: %s", n.id, why)
@@ -365,9 +366,9 @@ func (n *node) markForked(found logstore.Inspection, forked []rejoin.Report) {
 	}
 }
 
-// crowdOut sometimes replaces the first response of a session by a placeholder, as if other partitions had filled it.
-func (w *World) crowdOut(f *fetch, res *partition.FetchResult) {
-	opens := f.x.Request.SessionEpoch <= 0 && len(res.Answers) == 1 && res.Answers[0].Err == nil
+// maybeSendPlaceholder sometimes replaces the first response of a session by a placeholder, as if other partitions had filled it.
+func (w *World) maybeSendPlaceholder(f *fetch, res *partition.FetchResult) {
+	opens := f.step.Request.SessionEpoch <= 0 && len(res.Answers) == 1 && res.Answers[0].Err == nil
 	if !w.rollbacks.forked || w.healing || !opens || !w.chance(40) {
 		return
 	}
@@ -376,7 +377,7 @@ func (w *World) crowdOut(f *fetch, res *partition.FetchResult) {
 	res.Release()
 	res.Answers = []partition.FetchPartitionResult{{ID: a.ID, LeaderEpoch: a.LeaderEpoch, Leader: a.Leader, Origin: a.Origin,
 		HighWatermark: -1, LastStableOffset: -1, LogStartOffset: -1, LogStartEpoch: -1}}
-	f.crowdedOut = true
+	f.gotPlaceholder = true
 }
 
 // healForked is heal after a fork. An operator follows the runbooks where the cluster waits for one.
@@ -386,18 +387,18 @@ func (w *World) healForked() {
 	for round := 1; slices.ContainsFunc(w.nodes, isDown) || !w.healed(); round++ {
 		w.runHealthy(nil)
 		if round%operatorRounds == 0 {
-			w.intervene()
+			w.followRunbook()
 		}
 		if w.remoteLogHasGap() {
 			w.count("remote log has a gap")
-			w.checkKept()
+			w.checkNothingDiscarded()
 			return
 		}
 		if round > healRounds {
 			w.fail("no progress after %d rounds:\n%s", round, w)
 		}
 	}
-	w.checkKept()
+	w.checkNothingDiscarded()
 	w.compareForked()
 	w.count("healed")
 }
@@ -409,20 +410,20 @@ func (w *World) remoteLogHasGap() bool {
 	return remote != nil && leader != nil && leader.replica().Log().StartOffset() > remote.End
 }
 
-// intervene elects a leader if there is none, and otherwise resets the nodes with a quarantined replica.
-func (w *World) intervene() {
-	if w.head().Leader == metadata.NoNode {
-		w.forces(metadata.NoNode)
+// followRunbook elects a leader if there is none, and otherwise resets the nodes with a quarantined replica.
+func (w *World) followRunbook() {
+	if w.partitionState().Leader == metadata.NoNode {
+		w.requestUncleanElection(metadata.NoNode)
 		return
 	}
-	w.checkKept()
+	w.checkNothingDiscarded()
 	for _, n := range w.nodes {
 		if p := n.replica(); p != nil {
 			if quarantined, _ := p.Stuck(); quarantined != "" {
 				w.note("an operator resets node %d", n.id)
 				n.stop()
 				w.fence(n)
-				n.disk, n.keeps = vfs.NewMem(w.clock), nil
+				n.disk, n.mustKeepRecords = vfs.NewMem(w.clock), nil
 			}
 		}
 	}

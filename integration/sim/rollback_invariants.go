@@ -16,13 +16,13 @@ import (
 //   - F1: replicas that count as matching have equal records, and a committed record changes only in an unsafe election.
 //   - F2: a committed record of the lost history that a node brings back stays in its log or in a stray directory, unless a leader has it
 //     too. So do the committed records of any log from when it is held. A power loss may take those that were not synced.
-//   - F3: no reported first lost offset is too high. An election answers for the lost history only if one of its logs takes part,
-//     or has reported missing records. Such a log answers only for the offsets that no later unsafe election of the lost history has
+//   - F3: no reported first lost offset is too high. An election's report must cover the lost history only if one of its logs takes part,
+//     or has reported missing records. Such a log is evidence only for the offsets that no later unsafe election of the lost history has
 //     replaced: the rollback has erased every trace of that election.
 //   - F4: restored metadata that was adopted reuses no leader epoch.
 
-// fact is a record as it is stored.
-type fact struct {
+// diskRecord is a record as it is stored.
+type diskRecord struct {
 	offset     int64
 	epoch      int32
 	producer   int64
@@ -31,14 +31,14 @@ type fact struct {
 
 // ledger is what the checks remember.
 type ledger struct {
-	committed     map[int64]fact // in the present history, by offset
-	lostCommitted map[int64]fact
-	everCommitted map[fact]bool // also those that were deleted since
-	led           map[fact]bool // a leader of the present history had them
+	committed     map[int64]diskRecord // in the present history, by offset
+	lostCommitted map[int64]diskRecord
+	everCommitted map[diskRecord]bool // also those that were deleted since
+	led           map[diskRecord]bool // a leader of the present history had them
 
 	// reportedFrom is the lowest offset that unsafe elections have reported since the last leader was checked, or noLossReported.
 	reportedFrom int64
-	// lostKnownBelow is the offset below which the logs in those elections answer for the lost history; 0 if none of them has it.
+	// lostKnownBelow is the offset below which the logs in those elections are evidence of the lost history; 0 if none of them has it.
 	lostKnownBelow int64
 	checkedEpoch   int32 // of that leader
 
@@ -54,7 +54,7 @@ type unsafeElection struct {
 const noLossReported = math.MaxInt64
 
 func newLedger() ledger {
-	return ledger{committed: map[int64]fact{}, everCommitted: map[fact]bool{}, led: map[fact]bool{},
+	return ledger{committed: map[int64]diskRecord{}, everCommitted: map[diskRecord]bool{}, led: map[diskRecord]bool{},
 		reportedFrom: noLossReported, checkedEpoch: -1}
 }
 
@@ -67,8 +67,8 @@ func (l *ledger) fork(copies *diskCopies) {
 	l.led, l.reportedFrom = maps.Clone(copies.everCommitted), copies.reportedFrom
 }
 
-// knowsLostBelow returns the offset below which a node's log was up to date with the unsafe elections of the lost history.
-func (n *node) knowsLostBelow() int64 {
+// lostHistoryKnownBelow returns the offset below which a node's log was up to date with the unsafe elections of the lost history.
+func (n *node) lostHistoryKnownBelow() int64 {
 	below := int64(math.MaxInt64)
 	for _, e := range n.w.rollbacks.lostElections {
 		if e.epoch > n.lossAtFork {
@@ -78,8 +78,8 @@ func (n *node) knowsLostBelow() int64 {
 	return below
 }
 
-// factsIn returns the records of the intact batches in segment files.
-func factsIn(files [][]byte) (facts []fact) {
+// recordsIn returns the records of the intact batches in segment files.
+func recordsIn(files [][]byte) (onDisk []diskRecord) {
 	var rr record.RecordReader
 	for _, b := range files {
 		for {
@@ -88,12 +88,12 @@ func factsIn(files [][]byte) (facts []fact) {
 				break
 			}
 			for rr.Next() {
-				facts = append(facts, fact{rr.Record.Offset, h.LeaderEpoch, h.ProducerID, string(rr.Record.Key), string(rr.Record.Value)})
+				onDisk = append(onDisk, diskRecord{rr.Record.Offset, h.LeaderEpoch, h.ProducerID, string(rr.Record.Key), string(rr.Record.Value)})
 			}
 			b = b[h.Size():]
 		}
 	}
-	return facts
+	return onDisk
 }
 
 // logState identifies the content of a log well enough to avoid reading it at every step.
@@ -109,19 +109,19 @@ func (n *node) logState() logState {
 	return logState{l, l.StartOffset(), l.EndOffset(), l.HighWatermark(), l.LastEpoch(), n.w.Counts["rot"]}
 }
 
-// facts returns the records in a running node's log, by offset.
-func (n *node) facts() map[int64]fact {
+// storedRecords returns the records in a running node's log, by offset.
+func (n *node) storedRecords() map[int64]diskRecord {
 	state := n.logState()
-	if state == n.readAt {
-		return n.read
+	if state == n.cachedAt {
+		return n.cachedRecords
 	}
-	n.readAt, n.read = state, map[int64]fact{}
-	for _, f := range factsIn(n.liveSegments()) {
+	n.cachedAt, n.cachedRecords = state, map[int64]diskRecord{}
+	for _, f := range recordsIn(n.liveSegments()) {
 		if state.start <= f.offset && f.offset < state.end {
-			n.read[f.offset] = f
+			n.cachedRecords[f.offset] = f
 		}
 	}
-	return n.read
+	return n.cachedRecords
 }
 
 // liveSegments is segmentFiles without the set-aside segments.
@@ -131,7 +131,7 @@ func (n *node) liveSegments() [][]byte {
 
 // currentLeader returns the node that leads in the newest leader epoch, or nil.
 func (w *World) currentLeader() *node {
-	p := w.head()
+	p := w.partitionState()
 	if p.Leader == metadata.NoNode {
 		return nil
 	}
@@ -141,11 +141,11 @@ func (w *World) currentLeader() *node {
 	return nil
 }
 
-// checkLedger checks F1, F3 and F4 between two steps, and notes what F2 needs.
+// checkLedger checks replicas and new leaders between two steps (F1, F3, F4), and notes which records each node must keep (F2).
 func (w *World) checkLedger() {
 	r := &w.rollbacks
 	leader := w.currentLeader()
-	if leader != nil && w.head().LeaderEpoch != r.checkedEpoch {
+	if leader != nil && w.partitionState().LeaderEpoch != r.checkedEpoch {
 		w.checkNewLeader(leader)
 	}
 	for _, n := range w.nodes {
@@ -170,7 +170,8 @@ func (w *World) checkLedger() {
 		if quarantined, _ := p.Stuck(); quarantined != "" {
 			w.count("quarantined")
 		}
-		inSync := leader != nil && n != leader && n.current() && p.Record() == w.head() && slices.Contains(w.head().ISR, n.id)
+		newest := w.partitionState()
+		inSync := leader != nil && n != leader && n.isRegistered() && p.Record() == newest && slices.Contains(newest.ISR, n.id)
 		if changed && inSync {
 			w.compareReplica(n, leader, min(p.Log().HighWatermark(), leader.replica().Log().HighWatermark()))
 		}
@@ -180,19 +181,19 @@ func (w *World) checkLedger() {
 // noteLeader notes the records of a node that leads, and which of them it has committed.
 func (w *World) noteLeader(n *node) {
 	r, l := &w.rollbacks, n.replica().Log()
-	counts := r.reportedFrom == noLossReported && n.leader().Epoch() >= w.head().LossEpoch
+	counts := r.reportedFrom == noLossReported && n.leader().Epoch() >= w.partitionState().LossEpoch
 	if counts {
-		maps.DeleteFunc(r.committed, func(offset int64, _ fact) bool { return offset < l.StartOffset() })
+		maps.DeleteFunc(r.committed, func(offset int64, _ diskRecord) bool { return offset < l.StartOffset() })
 	}
-	facts := n.facts()
+	onDisk := n.storedRecords()
 	for offset := l.StartOffset(); offset < l.EndOffset(); offset++ {
-		f, ok := facts[offset]
+		f, ok := onDisk[offset]
 		if !ok {
 			continue
 		}
 		r.led[f] = true
 		// A node that returns without a fork may lead with records of the lost history, while the others still count as complete.
-		undetected := r.lostCommitted[offset] == f && w.head().LossEpoch == r.lossEpoch
+		undetected := r.lostCommitted[offset] == f && w.partitionState().LossEpoch == r.lossEpoch
 		if !counts || undetected || offset >= l.HighWatermark() {
 			continue
 		}
@@ -204,10 +205,10 @@ func (w *World) noteLeader(n *node) {
 }
 
 // firstLacking returns the lowest offset of records that a node's log shows not to have, or noLossReported.
-func (n *node) firstLacking(records map[int64]fact) int64 {
-	l, facts := n.replica().Log(), n.facts()
+func (n *node) firstLacking(records map[int64]diskRecord) int64 {
+	l, onDisk := n.replica().Log(), n.storedRecords()
 	for _, offset := range slices.Sorted(maps.Keys(records)) {
-		f, stored := facts[offset]
+		f, stored := onDisk[offset]
 		switch want := records[offset]; {
 		case offset < l.StartOffset():
 			if epoch := l.StartEpoch(); epoch != record.NoEpoch && epoch < want.epoch {
@@ -222,7 +223,7 @@ func (n *node) firstLacking(records map[int64]fact) int64 {
 
 // checkNewLeader checks what the elections since the last leader have reported.
 func (w *World) checkNewLeader(n *node) {
-	r, epoch := &w.rollbacks, w.head().LeaderEpoch
+	r, epoch := &w.rollbacks, w.partitionState().LeaderEpoch
 	if r.adopted && epoch <= r.lostEpoch {
 		w.fail("F4: node %d leads epoch %d, which the lost history has used", n.id, epoch)
 	}
@@ -232,25 +233,26 @@ func (w *World) checkNewLeader(n *node) {
 			n.id, epoch, first, r.reportedFrom, w)
 	}
 	if lost := n.firstLacking(r.lostCommitted); lost < min(r.lostKnownBelow, r.reportedFrom) {
-		w.fail("F3: node %d leads epoch %d without offset %d of the lost history; reported is a loss from %d", n.id, epoch, lost, r.reportedFrom)
+		w.fail("F3: node %d leads epoch %d without offset %d of the lost history; reported is a loss from %d",
+			n.id, epoch, lost, r.reportedFrom)
 	}
 	if r.reportedFrom != noLossReported {
-		maps.DeleteFunc(r.committed, func(offset int64, _ fact) bool { return offset >= first })
+		maps.DeleteFunc(r.committed, func(offset int64, _ diskRecord) bool { return offset >= first })
 	}
 	w.compareUploaded(n)
 	r.reportedFrom, r.lostKnownBelow, r.checkedEpoch = noLossReported, 0, epoch
 }
 
-// compareUploaded checks F1 between a leader and the remote log.
+// compareUploaded checks that a leader and the remote log have equal records (F1).
 func (w *World) compareUploaded(n *node) {
 	remote := w.remote()
 	if remote == nil {
 		return
 	}
-	facts := n.facts()
+	onDisk := n.storedRecords()
 	for _, key := range w.tier.manifests[remote.Key] {
-		for _, uploaded := range factsIn(w.tier.objects[key].batches) {
-			if f, ok := facts[uploaded.offset]; ok && f != uploaded && f.offset >= remote.Start {
+		for _, uploaded := range recordsIn(w.tier.objects[key].batches) {
+			if f, ok := onDisk[uploaded.offset]; ok && f != uploaded && f.offset >= remote.Start {
 				w.fail("F1: node %d leads with %v, the store has %v", n.id, f, uploaded)
 			}
 		}
@@ -266,13 +268,13 @@ func (w *World) noteUnsafeElection(e *metadata.Event, before *metadata.Partition
 	}
 	w.note("%s", e.Detail)
 	r.reportedFrom = min(r.reportedFrom, first)
-	r.elections = append(r.elections, unsafeElection{epoch: w.head().LossEpoch, from: first})
+	r.elections = append(r.elections, unsafeElection{epoch: w.partitionState().LossEpoch, from: first})
 	for _, m := range before.Missing {
-		r.lostKnownBelow = max(r.lostKnownBelow, w.node(m.Replica).knowsLostBelow())
+		r.lostKnownBelow = max(r.lostKnownBelow, w.node(m.Replica).lostHistoryKnownBelow())
 	}
 	for _, report := range e.Unsafe.Reports {
 		if p := w.node(report.Broker.ID).replica(); p != nil && p.Log().Held() {
-			r.lostKnownBelow = max(r.lostKnownBelow, w.node(report.Broker.ID).knowsLostBelow())
+			r.lostKnownBelow = max(r.lostKnownBelow, w.node(report.Broker.ID).lostHistoryKnownBelow())
 			if report.Broker == e.Unsafe.Leader {
 				w.count("forked log elected")
 			}
@@ -280,7 +282,7 @@ func (w *World) noteUnsafeElection(e *metadata.Event, before *metadata.Partition
 	}
 }
 
-// reportMissing delivers what a quarantined replica reports, and checks F3.
+// reportMissing delivers what a quarantined replica reports, and checks that its first missing offset is not too high (F3).
 func (w *World) reportMissing(n *node, items []metadata.Contradiction) {
 	if r := w.apply(&metadata.ReportMissing{Broker: n.epoch(), Items: items}); r.Err != nil || r.Items[0] != nil {
 		return
@@ -290,14 +292,15 @@ func (w *World) reportMissing(n *node, items []metadata.Contradiction) {
 	if leader == nil || n.replica() == nil {
 		return
 	}
-	if first := leader.firstLacking(n.facts()); first < items[0].From {
+	if first := leader.firstLacking(n.storedRecords()); first < items[0].From {
 		w.fail("F3: node %d reports missing records from %d, but leader %d lacks offset %d", n.id, items[0].From, leader.id, first)
 	}
 }
 
-// compareReplica checks F1 below an offset. Compaction, retention and ranges that were given up remove records from one log first.
+// compareReplica checks that a replica has its leader's records below an offset (F1). Compaction, retention and ranges that were given up
+// remove records from one log first.
 func (w *World) compareReplica(n, leader *node, end int64) {
-	have, want := n.facts(), leader.facts()
+	have, want := n.storedRecords(), leader.storedRecords()
 	for offset := n.replica().Log().StartOffset(); offset < end; offset++ {
 		ours, inBoth := have[offset]
 		theirs, ok := want[offset]
@@ -307,11 +310,11 @@ func (w *World) compareReplica(n, leader *node, end int64) {
 	}
 }
 
-// compareForked checks F1 at the end, when all replicas are in sync.
+// compareForked checks at the end, when all replicas are in sync, that they have equal records (F1).
 func (w *World) compareForked() {
-	leader := w.node(w.head().Leader)
+	leader := w.node(w.partitionState().Leader)
 	want := leader.replica().Log()
-	for _, id := range w.head().Replicas {
+	for _, id := range w.partitionState().Replicas {
 		n := w.node(id)
 		l := n.replica().Log()
 		w.compareReplica(n, leader, l.EndOffset())
@@ -327,10 +330,10 @@ func (w *World) compareForked() {
 }
 
 // mustKeep obliges a node to keep those records of its log between two offsets that were committed.
-func (n *node) mustKeep(start, end int64, committed map[int64]fact) {
-	for _, f := range factsIn(n.liveSegments()) {
-		if start <= f.offset && f.offset < end && committed[f.offset] == f && !slices.Contains(n.keeps, f) {
-			n.keeps = append(n.keeps, f)
+func (n *node) mustKeep(start, end int64, committed map[int64]diskRecord) {
+	for _, f := range recordsIn(n.liveSegments()) {
+		if start <= f.offset && f.offset < end && committed[f.offset] == f && !slices.Contains(n.mustKeepRecords, f) {
+			n.mustKeepRecords = append(n.mustKeepRecords, f)
 		}
 	}
 }
@@ -342,18 +345,19 @@ func (n *node) excuseUnsynced() {
 		return
 	}
 	n.lastFlushed, n.mayBeTorn = p.Log().FlushedOffset(), true
-	if len(n.keeps) > 0 {
-		facts := n.facts()
-		n.keeps = slices.DeleteFunc(n.keeps, func(f fact) bool { return f.offset >= n.lastFlushed && facts[f.offset] == f })
+	if len(n.mustKeepRecords) > 0 {
+		onDisk := n.storedRecords()
+		n.mustKeepRecords = slices.DeleteFunc(n.mustKeepRecords,
+			func(f diskRecord) bool { return f.offset >= n.lastFlushed && onDisk[f.offset] == f })
 	}
 }
 
-// checkKept checks F2.
-func (w *World) checkKept() {
+// checkNothingDiscarded checks that every node still has the committed records that it must keep (F2).
+func (w *World) checkNothingDiscarded() {
 	for _, n := range w.nodes {
-		inLog := factsIn(n.liveSegments())
-		inStray := factsIn(n.segmentFilesIn("/data", func(dir string) bool { return strings.HasSuffix(dir, "-stray") }))
-		for _, f := range n.keeps {
+		inLog := recordsIn(n.liveSegments())
+		inStray := recordsIn(n.segmentFilesIn("/data", func(dir string) bool { return strings.HasSuffix(dir, "-stray") }))
+		for _, f := range n.mustKeepRecords {
 			switch {
 			case slices.Contains(inStray, f):
 				w.count("kept in a stray directory")

@@ -44,9 +44,9 @@ func Run(seed uint64, p Profile, counts map[string]int) (r Result) {
 		w = New(seed, p)
 		step, heal = func(a Action) { w.step(a); w.check() }, w.heal
 	}
-	wheel := newWheel(p.Weights)
+	sampler := newActionSampler(p.Weights)
 	for r.Steps = range p.Steps {
-		step(wheel.draw(w.rng.IntN(wheel.sum)))
+		step(sampler.draw(w.rng.IntN(sampler.sum)))
 	}
 	heal()
 	return r

@@ -13,24 +13,24 @@ import (
 // TestS71_LeaderElectedBeforeItsCertificationIsCertified: ISR proposals and certifications reach the controller by different
 // requests, so a replica can join the ISR and be elected while its certification is still in flight.
 func TestS71_LeaderElectedBeforeItsCertificationIsCertified(t *testing.T) {
-	byDurability(t, Setup{}, func(t *testing.T, w *World) {
-		committed(t, w, 2)
-		w.node(A).m.OnDamage(w.log(A), "bit rot")
+	forEachDurability(t, Setup{}, func(t *testing.T, w *World) {
+		produceCommitted(t, w, 2)
+		w.node(A).replicas.OnDamage(w.log(A), "bit rot")
 		w.node(A).sendSessionUpdates()
-		w.learn()
-		w.sync(A, C)
-		late := w.held("certify")
+		w.applyMetadata()
+		w.replicateTo(A, C)
+		late := w.takeMessages("certify")
 		require.NotEmpty(t, late)
 		w.deliverAll()
-		moveTo(t, w, A)
-		require.ErrorIs(t, w.commit(late[0].cmd), metadata.ErrFencedLeaderEpoch)
-		w.sync(B, C)
+		moveLeaderTo(t, w, A)
+		require.ErrorIs(t, w.commitMetadata(late[0].cmd), metadata.ErrFencedLeaderEpoch)
+		w.replicateTo(B, C)
 		for range 3 { // heartbeats keep timing out while the partition is idle
-			w.pass(time.Second)
-			w.held("certify")
+			w.advanceTime(time.Second)
+			w.takeMessages("certify")
 		}
 		require.False(t, w.trusted(A))
-		w.runQuietly()
+		w.runWithoutFaults()
 		require.True(t, w.trusted(A))
 		require.False(t, w.node(A).leader().Ticking(w.log(A)))
 	})
@@ -38,16 +38,16 @@ func TestS71_LeaderElectedBeforeItsCertificationIsCertified(t *testing.T) {
 
 // TestS72_MissingDirectoryOfAnUncertifiedISRMemberIsDamage: D counts for commits before its certification is applied.
 func TestS72_MissingDirectoryOfAnUncertifiedISRMemberIsDamage(t *testing.T) {
-	play(t, Setup{Nodes: 4}, func(t *testing.T, w *World) {
+	runScenario(t, Setup{Nodes: 4}, func(t *testing.T, w *World) {
 		w.node(A).slow = true
 		w.kill(B, C)
-		w.out(B, C)
-		require.NoError(t, w.move(A, B, D))
-		w.runQuietly()
-		committed(t, w, 2)
+		w.fenceNodes(B, C)
+		require.NoError(t, w.reassign(A, B, D))
+		w.runWithoutFaults()
+		produceCommitted(t, w, 2)
 		w.kill(A, D)
-		w.out(D, A)
-		require.Equal(t, []int32{A, D}, w.head().ELR)
+		w.fenceNodes(D, A)
+		require.Equal(t, []int32{A, D}, w.partitionState().ELR)
 		require.False(t, w.trusted(D))
 		disk := w.node(D).disk
 		entries, err := disk.ReadDir("/data")
@@ -57,9 +57,9 @@ func TestS72_MissingDirectoryOfAnUncertifiedISRMemberIsDamage(t *testing.T) {
 				require.NoError(t, disk.RemoveAll("/data/"+e.Name()))
 			}
 		}
-		w.boot(D)
+		w.startNodes(D)
 		w.runController()
-		require.Equal(t, []int32{A}, w.head().ELR)
-		notLed(t, w)
+		require.Equal(t, []int32{A}, w.partitionState().ELR)
+		requireOffline(t, w)
 	})
 }

@@ -11,62 +11,62 @@ import (
 // deleteAcknowledged has the leader delete the records below end, and runs until it acknowledges that.
 func deleteAcknowledged(t *testing.T, w *World, end int64) {
 	t.Helper()
-	require.NoError(t, w.deleteRecords(w.node(w.head().Leader), end))
+	require.NoError(t, w.deleteRecords(w.node(w.partitionState().Leader), end))
 	for range 3 {
-		w.runQuietly()
+		w.runWithoutFaults()
 		w.checkDeletions()
 	}
 	require.Equal(t, end, w.deletions.acked)
 }
 
 func TestS260_DeletionOnAllReplicasLeavesTheMetadataAlone(t *testing.T) {
-	byRule(t, Setup{}, func(t *testing.T, w *World) {
-		committed(t, w, 4)
+	forEachRule(t, Setup{}, func(t *testing.T, w *World) {
+		produceCommitted(t, w, 4)
 		deleteAcknowledged(t, w, 3)
-		require.Nil(t, w.head().Deleted)
+		require.Nil(t, w.partitionState().Deleted)
 	})
 }
 
 func TestS261_ElectedReplicaAppliesTheDeletionThatItMissed(t *testing.T) {
-	byDurability(t, Setup{Rule: metadata.RuleQuorum}, func(t *testing.T, w *World) {
-		x := committed(t, w, 4)
+	forEachDurability(t, Setup{Rule: metadata.RuleQuorum}, func(t *testing.T, w *World) {
+		x := produceCommitted(t, w, 4)
 		w.kill(C)
-		w.out(C)
+		w.fenceNodes(C)
 		deleteAcknowledged(t, w, 3)
 		w.kill(A)
-		w.boot(C)
-		require.NoError(t, w.depose())
-		w.learn()
-		require.NoError(t, w.vote(C, B, C))
-		w.runQuietly()
-		require.Equal(t, C, w.head().Leader)
+		w.startNodes(C)
+		require.NoError(t, w.beginElection())
+		w.applyMetadata()
+		require.NoError(t, w.electByQuorum(C, B, C))
+		w.runWithoutFaults()
+		require.Equal(t, C, w.partitionState().Leader)
 		require.EqualValues(t, 3, w.node(C).replica().LogStart())
-		require.Equal(t, namesOf(x[3]), w.names(C))
-		noLoss(t, w)
+		require.Equal(t, recordIDsOf(x[3]), w.recordIDs(C))
+		requireNoUnsafeElection(t, w)
 	})
 }
 
 func TestS262_DeletionSparesTheRecordsThatReuseItsOffsets(t *testing.T) {
-	byRule(t, Setup{}, func(t *testing.T, w *World) {
-		committed(t, w, 2)
+	forEachRule(t, Setup{}, func(t *testing.T, w *World) {
+		produceCommitted(t, w, 2)
 		w.kill(C)
-		w.out(C)
-		w.runQuietly()
-		committed(t, w, 8)
+		w.fenceNodes(C)
+		w.runWithoutFaults()
+		produceCommitted(t, w, 8)
 		deleteAcknowledged(t, w, 9)
 		electUncleanly(t, w, C)
 		require.EqualValues(t, 2, w.log(C).StartOffset(), "it had only deleted records")
 
-		w.boot(A, B)
-		w.runQuietly()
-		x := committed(t, w, 10)
-		former := w.head().Leader
+		w.startNodes(A, B)
+		w.runWithoutFaults()
+		x := produceCommitted(t, w, 10)
+		former := w.partitionState().Leader
 		w.kill(former)
-		w.out(former)
-		w.runQuietly()
-		require.Equal(t, namesOf(x...), w.names(w.head().Leader))
+		w.fenceNodes(former)
+		w.runWithoutFaults()
+		require.Equal(t, recordIDsOf(x...), w.recordIDs(w.partitionState().Leader))
 
 		deleteAcknowledged(t, w, 5)
-		require.EqualValues(t, 5, w.head().Deleted.End, "the earlier deletion does not cover these records")
+		require.EqualValues(t, 5, w.partitionState().Deleted.End, "the earlier deletion does not cover these records")
 	})
 }

@@ -14,16 +14,16 @@ import (
 
 // TestS33_RepairsBitRotFromOtherReplicas: the leader keeps its role and its certification.
 func TestS33_RepairsBitRotFromOtherReplicas(t *testing.T) {
-	byBoth(t, Setup{}, func(t *testing.T, w *World) {
-		x := committed(t, w, 4)
-		before := w.head()
+	forEachRuleAndDurability(t, Setup{}, func(t *testing.T, w *World) {
+		x := produceCommitted(t, w, 4)
+		before := w.partitionState()
 		for _, rot := range []int64{1, 3} {
-			w.flip(A, rot)
+			w.flipBit(A, rot)
 			w.scrub(A)
-			w.runQuietly()
-			require.Equal(t, namesOf(x...), reads(t, w, A))
+			w.runWithoutFaults()
+			require.Equal(t, recordIDsOf(x...), consumeAll(t, w, A))
 		}
-		require.Same(t, before, w.head())
+		require.Same(t, before, w.partitionState())
 	})
 }
 
@@ -43,38 +43,38 @@ func TestS34_CutsOrReportsTornTail(t *testing.T) {
 	for name, tail := range tails {
 		t.Run(name, func(t *testing.T) {
 			t.Run("killed", func(t *testing.T) {
-				byRule(t, Setup{}, func(t *testing.T, w *World) {
-					x := committed(t, w, 3)
+				forEachRule(t, Setup{}, func(t *testing.T, w *World) {
+					x := produceCommitted(t, w, 3)
 					bytes := tail(w)
 					w.kill(B)
-					w.spoil(B, bytes)
-					w.boot(B)
+					w.appendToSegment(B, bytes)
+					w.startNodes(B)
 					if name == "a batch that ends past the file" {
 						require.Zero(t, w.Counts["damage reported"])
 						require.True(t, w.trusted(B))
 					} else {
 						require.Equal(t, 1, w.Counts["damage reported"])
 						require.False(t, w.trusted(B))
-						require.NotContains(t, w.head().ISR, B)
+						require.NotContains(t, w.partitionState().ISR, B)
 					}
-					w.runQuietly()
-					require.Equal(t, namesOf(x...), w.names(B))
+					w.runWithoutFaults()
+					require.Equal(t, recordIDsOf(x...), w.recordIDs(B))
 					require.True(t, w.trusted(B))
 				})
 			})
 			t.Run("power lost", func(t *testing.T) {
-				byBoth(t, Setup{}, func(t *testing.T, w *World) {
-					x := committed(t, w, 3)
+				forEachRuleAndDurability(t, Setup{}, func(t *testing.T, w *World) {
+					x := produceCommitted(t, w, 3)
 					w.node(B).replica().Flush()
 					bytes := tail(w)
-					w.power(B)
-					w.spoil(B, bytes)
-					w.boot(B)
+					w.cutPower(B)
+					w.appendToSegment(B, bytes)
+					w.startNodes(B)
 					require.Zero(t, w.Counts["damage reported"], "a power loss may leave this")
-					require.EqualValues(t, 3, w.end(B))
-					require.Equal(t, w.head().Durability == metadata.DurabilityDisk, w.trusted(B))
-					w.runQuietly()
-					require.Equal(t, namesOf(x...), w.names(B))
+					require.EqualValues(t, 3, w.logEnd(B))
+					require.Equal(t, w.partitionState().Durability == metadata.DurabilityDisk, w.trusted(B))
+					w.runWithoutFaults()
+					require.Equal(t, recordIDsOf(x...), w.recordIDs(B))
 					require.True(t, w.trusted(B))
 				})
 			})
@@ -86,12 +86,12 @@ func TestS34_CutsOrReportsTornTail(t *testing.T) {
 func (w *World) nextBatch(id int32) []byte {
 	plain := w.newBatch(99)
 	h, _ := record.ParseHeader(plain)
-	h.BaseOffset, h.LeaderEpoch = w.end(id), w.head().LeaderEpoch
+	h.BaseOffset, h.LeaderEpoch = w.logEnd(id), w.partitionState().LeaderEpoch
 	return record.AppendBatch(nil, h, plain[record.HeaderSize:])
 }
 
-// spoil appends bytes to the newest segment of a stopped node.
-func (w *World) spoil(id int32, tail []byte) {
+// appendToSegment appends bytes to the newest segment of a stopped node.
+func (w *World) appendToSegment(id int32, tail []byte) {
 	w.onSegment(id, func(f vfs.File) error {
 		size, err := f.Size()
 		if err == nil {
@@ -104,8 +104,8 @@ func (w *World) spoil(id int32, tail []byte) {
 	})
 }
 
-// flip flips a bit of the batch that holds an offset.
-func (w *World) flip(id int32, offset int64) {
+// flipBit flips a bit of the batch that holds an offset.
+func (w *World) flipBit(id int32, offset int64) {
 	w.onSegment(id, func(f vfs.File) error {
 		size, err := f.Size()
 		if err != nil {
@@ -145,83 +145,82 @@ func (w *World) scrub(id int32) {
 	w.check()
 }
 
-// TestS35_FullDiskKeepsAcknowledgedRecords
 func TestS35_FullDiskKeepsAcknowledgedRecords(t *testing.T) {
-	byBoth(t, Setup{}, func(t *testing.T, w *World) {
-		x := committed(t, w, 3)
+	forEachRuleAndDurability(t, Setup{}, func(t *testing.T, w *World) {
+		x := produceCommitted(t, w, 3)
 		w.node(A).disk.SetCapacity(1)
-		y := w.put(A, all)
-		w.settle()
-		require.True(t, y.refused())
+		y := w.produceOne(A, acksAll)
+		w.checkProduceResponses()
+		require.True(t, y.rejected())
 		require.ErrorIs(t, y.result.Err, record.ErrDirFull)
-		require.EqualValues(t, 3, w.end(A), "no part of the batch stays")
-		require.Equal(t, namesOf(x...), w.names(A))
-		require.Equal(t, namesOf(x...), reads(t, w, A))
+		require.EqualValues(t, 3, w.logEnd(A), "no part of the batch stays")
+		require.Equal(t, recordIDsOf(x...), w.recordIDs(A))
+		require.Equal(t, recordIDsOf(x...), consumeAll(t, w, A))
 		w.node(A).disk.SetCapacity(0)
-		w.pass(5 * time.Second)
+		w.advanceTime(5 * time.Second)
 		w.node(A).dir.Tick(w.now)
-		z := w.put(A, all)
-		w.sync(B, C)
+		z := w.produceOne(A, acksAll)
+		w.replicateTo(B, C)
 		require.True(t, z.acked())
-		require.Equal(t, namesOf(append(x, z)...), w.names(A))
+		require.Equal(t, recordIDsOf(append(x, z)...), w.recordIDs(A))
 	})
 }
 
 // TestS36_FullFollowerDoesNotBlockForever, and under the quorum rule not at all.
 func TestS36_FullFollowerDoesNotBlockForever(t *testing.T) {
-	byBoth(t, Setup{}, func(t *testing.T, w *World) {
-		committed(t, w, 3)
+	forEachRuleAndDurability(t, Setup{}, func(t *testing.T, w *World) {
+		produceCommitted(t, w, 3)
 		w.node(C).disk.SetCapacity(1)
-		x := w.put(A, all)
-		w.sync(B, C)
-		require.EqualValues(t, 3, w.end(C))
-		require.Equal(t, w.head().Rule == metadata.RuleQuorum, x.acked())
+		x := w.produceOne(A, acksAll)
+		w.replicateTo(B, C)
+		require.EqualValues(t, 3, w.logEnd(C))
+		require.Equal(t, w.partitionState().Rule == metadata.RuleQuorum, x.acked())
 		for range 5 {
-			w.sync(B, C)
-			w.pass(3 * time.Second)
+			w.replicateTo(B, C)
+			w.advanceTime(3 * time.Second)
 			w.deliverAll()
-			w.learn()
+			w.applyMetadata()
 		}
-		require.NotContains(t, w.head().ISR, C)
+		require.NotContains(t, w.partitionState().ISR, C)
 		require.True(t, x.acked())
-		y := w.put(A, all)
-		w.sync(B)
+		y := w.produceOne(A, acksAll)
+		w.replicateTo(B)
 		require.True(t, y.acked())
 		w.node(C).disk.SetCapacity(0)
 		w.node(C).dir.Tick(w.now)
-		w.runQuietly()
-		require.Contains(t, w.head().ISR, C)
+		w.runWithoutFaults()
+		require.Contains(t, w.partitionState().ISR, C)
 	})
 }
 
 // TestS37_SlowFollowerDelaysISRRuleByOneLag, and the quorum rule not at all.
 func TestS37_SlowFollowerDelaysISRRuleByOneLag(t *testing.T) {
-	byRule(t, Setup{Durability: metadata.DurabilityDisk}, func(t *testing.T, w *World) {
-		committed(t, w, 2)
-		x := w.put(A, all)
+	forEachRule(t, Setup{Durability: metadata.DurabilityDisk}, func(t *testing.T, w *World) {
+		produceCommitted(t, w, 2)
+		x := w.produceOne(A, acksAll)
 		began, waited, changes := w.now, time.Duration(0), 0
 		for k := range 40 { // C's disk takes 5 s, the others' nothing
 			for range 3 {
-				w.round(B)
-				w.round(C)
-				w.flushes(A, B)
+				w.fetchOnce(B)
+				w.fetchOnce(C)
+				w.flushNodes(A, B)
 			}
 			if k%10 == 9 {
-				w.flushes(C)
+				w.flushNodes(C)
 			}
 			if x.acked() {
 				waited = max(waited, w.now.Sub(began))
-				x, began = w.put(A, all), w.now
+				x, began = w.produceOne(A, acksAll), w.now
 			}
-			w.pass(500 * time.Millisecond)
-			isr := len(w.head().ISR)
+			w.advanceTime(500 * time.Millisecond)
+			isr := len(w.partitionState().ISR)
 			w.deliverAll()
-			w.learn()
-			if len(w.head().ISR) != isr {
+			w.applyMetadata()
+			if len(w.partitionState().ISR) != isr {
 				changes++
 			}
 		}
-		if w.head().Rule == metadata.RuleQuorum {
+		if w.partitionState().Rule == metadata.RuleQuorum {
 			require.LessOrEqual(t, waited, 500*time.Millisecond, "a step of this test")
 		} else {
 			require.LessOrEqual(t, waited, 12*time.Second)

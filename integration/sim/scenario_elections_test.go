@@ -10,327 +10,322 @@ import (
 	"cordwood/fsm/partition"
 )
 
-var quorum = Setup{Rule: metadata.RuleQuorum}
+var quorumSetup = Setup{Rule: metadata.RuleQuorum}
 
 // TestS01_ElectionNeedsReportsOfMajority, and committed records can be read without another write.
 func TestS01_ElectionNeedsReportsOfMajority(t *testing.T) {
 	t.Run("the rest", func(t *testing.T) {
-		play(t, quorum, func(t *testing.T, w *World) {
-			x := w.put(A, all)
-			w.round(B)
+		runScenario(t, quorumSetup, func(t *testing.T, w *World) {
+			x := w.produceOne(A, acksAll)
+			w.fetchOnce(B)
 			w.fetchLosingResponse(B) // and does not learn that this is enough
 			require.True(t, x.acked())
 			w.kill(A)
-			w.cut(C, controller)
-			w.out(A)
+			w.disconnect(C, controller)
+			w.fenceNodes(A)
 			w.runController()
-			notLed(t, w)
-			w.join(C)
+			requireOffline(t, w)
+			w.reconnect(C)
 			w.runController()
-			require.Equal(t, B, w.head().Leader, "C has not got x")
-			require.Empty(t, reads(t, w, B), "nobody else has told yet")
-			w.sync(C)
-			require.Equal(t, namesOf(x), reads(t, w, B))
+			require.Equal(t, B, w.partitionState().Leader, "C has not got x")
+			require.Empty(t, consumeAll(t, w, B), "nobody else has told yet")
+			w.replicateTo(C)
+			require.Equal(t, recordIDsOf(x), consumeAll(t, w, B))
 		})
 	})
 	t.Run("the last leader", func(t *testing.T) {
-		play(t, quorum, func(t *testing.T, w *World) {
-			x := w.put(A, all)
-			w.sync(B)
+		runScenario(t, quorumSetup, func(t *testing.T, w *World) {
+			x := w.produceOne(A, acksAll)
+			w.replicateTo(B)
 			w.kill(A)
-			w.cut(B, controller)
-			w.cut(C, controller)
-			w.out(A)
+			w.disconnect(B, controller)
+			w.disconnect(C, controller)
+			w.fenceNodes(A)
 			w.runController()
-			notLed(t, w)
-			w.boot(A)
+			requireOffline(t, w)
+			w.startNodes(A)
 			w.runController()
-			require.Equal(t, A, w.head().Leader, "its own report is enough")
-			w.join(B)
-			w.join(C)
-			w.runQuietly()
-			require.Equal(t, namesOf(x), reads(t, w, A))
+			require.Equal(t, A, w.partitionState().Leader, "its own report is enough")
+			w.reconnect(B)
+			w.reconnect(C)
+			w.runWithoutFaults()
+			require.Equal(t, recordIDsOf(x), consumeAll(t, w, A))
 		})
 	})
 	t.Run("a report of an earlier epoch promises nothing", func(t *testing.T) {
-		play(t, quorum, func(t *testing.T, w *World) {
-			committed(t, w, 1)
-			require.NoError(t, w.depose())
-			w.learn()
+		runScenario(t, quorumSetup, func(t *testing.T, w *World) {
+			produceCommitted(t, w, 1)
+			require.NoError(t, w.beginElection())
+			w.applyMetadata()
 			w.deliverAll() // the controller hears all three
-			w.held("report")
-			require.NoError(t, w.commit(w.ballot(A, A, B, C)))
-			w.learn()
-			w.sync(B, C)
-			w.cut(A, controller)
-			w.cut(C, controller) // C does not learn that A no longer leads
-			w.cut(A, B)
-			w.out(A)
+			w.takeMessages("report")
+			require.NoError(t, w.commitMetadata(w.quorumElectionCommand(A, A, B, C)))
+			w.applyMetadata()
+			w.replicateTo(B, C)
+			w.disconnect(A, controller)
+			w.disconnect(C, controller) // C does not learn that A no longer leads
+			w.disconnect(A, B)
+			w.fenceNodes(A)
 			w.runController()
-			notLed(t, w)
-			y := w.put(A, all)
-			w.sync(C)
+			requireOffline(t, w)
+			y := w.produceOne(A, acksAll)
+			w.replicateTo(C)
 			require.True(t, y.acked())
-			w.join(C)
+			w.reconnect(C)
 			w.runController()
-			require.Equal(t, C, w.head().Leader)
-			w.sync(B)
-			require.Subset(t, reads(t, w, C), namesOf(y))
-			w.join(A)
+			require.Equal(t, C, w.partitionState().Leader)
+			w.replicateTo(B)
+			require.Subset(t, consumeAll(t, w, C), recordIDsOf(y))
+			w.reconnect(A)
 		})
 	})
 }
 
 // TestS02_OnlyMarkerCommitsRecordsOfOlderEpochs is figure 8 of the Raft paper.
 func TestS02_OnlyMarkerCommitsRecordsOfOlderEpochs(t *testing.T) {
-	figure := func(t *testing.T, w *World) (x, y *sent) {
-		x = w.put(A, all)
+	figure := func(t *testing.T, w *World) (x, y *produceCall) {
+		x = w.produceOne(A, acksAll)
 		failover(t, w, B, B, C)
-		y = w.put(B, all)
-		w.in(A)
-		w.out(B)
-		w.learn()
-		require.NoError(t, w.vote(A, A, C))
+		y = w.produceOne(B, acksAll)
+		w.unfenceNodes(A)
+		w.fenceNodes(B)
+		w.applyMetadata()
+		require.NoError(t, w.electByQuorum(A, A, C))
 		w.fetchOneBatch(C) // x, and not the marker
-		require.EqualValues(t, 1, w.end(C))
-		require.EqualValues(t, 2, w.end(A))
+		require.EqualValues(t, 1, w.logEnd(C))
+		require.EqualValues(t, 2, w.logEnd(A))
 		w.fetchLosingResponse(C)
-		require.EqualValues(t, 0, w.hw(A), "two of three have x, of an older epoch")
-		require.Empty(t, reads(t, w, A))
-		_, err := w.latest(A)
+		require.EqualValues(t, 0, w.highWatermark(A), "two of three have x, of an older epoch")
+		require.Empty(t, consumeAll(t, w, A))
+		_, err := w.latestOffset(A)
 		require.ErrorIs(t, err, partition.ErrOffsetNotAvailable)
 		return x, y
 	}
 	t.Run("the marker is on no majority", func(t *testing.T) {
-		play(t, quorum, func(t *testing.T, w *World) {
+		runScenario(t, quorumSetup, func(t *testing.T, w *World) {
 			x, y := figure(t, w)
 			w.kill(A)
-			w.in(B)
+			w.unfenceNodes(B)
 			failover(t, w, B, B, C)
-			w.sync(C)
+			w.replicateTo(C)
 			require.False(t, x.acked())
-			require.Equal(t, namesOf(y), reads(t, w, B), "y has won")
-			require.Equal(t, w.names(B), w.names(C))
-			w.boot(A)
-			w.sync(A)
-			require.Equal(t, w.names(B), w.names(A))
+			require.Equal(t, recordIDsOf(y), consumeAll(t, w, B), "y has won")
+			require.Equal(t, w.recordIDs(B), w.recordIDs(C))
+			w.startNodes(A)
+			w.replicateTo(A)
+			require.Equal(t, w.recordIDs(B), w.recordIDs(A))
 		})
 	})
 	t.Run("the marker is on a majority", func(t *testing.T) {
-		play(t, quorum, func(t *testing.T, w *World) {
+		runScenario(t, quorumSetup, func(t *testing.T, w *World) {
 			x, _ := figure(t, w)
-			w.sync(C)
-			require.Equal(t, namesOf(x), reads(t, w, A))
+			w.replicateTo(C)
+			require.Equal(t, recordIDsOf(x), consumeAll(t, w, A))
 			w.kill(A)
-			w.in(B)
-			w.out(A)
-			require.ErrorIs(t, w.commit(w.ballot(B, B, C)), metadata.ErrNotEligible)
+			w.unfenceNodes(B)
+			w.fenceNodes(A)
+			require.ErrorIs(t, w.commitMetadata(w.quorumElectionCommand(B, B, C)), metadata.ErrNotEligible)
 			w.runController()
-			require.Equal(t, C, w.head().Leader)
-			w.sync(B)
-			require.Equal(t, namesOf(x), reads(t, w, C))
+			require.Equal(t, C, w.partitionState().Leader)
+			w.replicateTo(B)
+			require.Equal(t, recordIDsOf(x), consumeAll(t, w, C))
 		})
 	})
 }
 
-// TestS03_ReplicaThatLostPowerDoesNotVote
 func TestS03_ReplicaThatLostPowerDoesNotVote(t *testing.T) {
-	play(t, quorum, func(t *testing.T, w *World) {
-		x := lostAcker(t, w)
+	runScenario(t, quorumSetup, func(t *testing.T, w *World) {
+		x := loseAckedRecordOnB(t, w)
 		w.isolate(A)
-		w.out(A)
-		require.ErrorIs(t, w.commit(w.ballot(B, B, C)), metadata.ErrNotEligible)
-		require.ErrorIs(t, w.commit(w.ballot(C, B, C)), metadata.ErrNotEligible)
-		w.runQuietly()
-		notLed(t, w)
-		w.join(A)
-		w.in(A)
+		w.fenceNodes(A)
+		require.ErrorIs(t, w.commitMetadata(w.quorumElectionCommand(B, B, C)), metadata.ErrNotEligible)
+		require.ErrorIs(t, w.commitMetadata(w.quorumElectionCommand(C, B, C)), metadata.ErrNotEligible)
+		w.runWithoutFaults()
+		requireOffline(t, w)
+		w.reconnect(A)
+		w.unfenceNodes(A)
 		w.runController()
-		require.Equal(t, A, w.head().Leader)
-		w.runQuietly()
-		require.Equal(t, namesOf(x), reads(t, w, A))
-		noLoss(t, w)
+		require.Equal(t, A, w.partitionState().Leader)
+		w.runWithoutFaults()
+		require.Equal(t, recordIDsOf(x), consumeAll(t, w, A))
+		requireNoUnsafeElection(t, w)
 	})
 }
 
-// lostAcker lets A and B hold an acknowledged record that C lacks, then B loses power and the record.
-func lostAcker(t *testing.T, w *World) *sent {
+// loseAckedRecordOnB lets A and B hold an acknowledged record that C lacks, then B loses power and the record.
+func loseAckedRecordOnB(t *testing.T, w *World) *produceCall {
 	t.Helper()
-	w.cut(A, C)
-	x := w.put(A, all)
-	w.sync(B)
+	w.disconnect(A, C)
+	x := w.produceOne(A, acksAll)
+	w.replicateTo(B)
 	require.True(t, x.acked())
-	w.power(B)
-	w.boot(B)
+	w.cutPower(B)
+	w.startNodes(B)
 	require.False(t, w.trusted(B))
-	require.EqualValues(t, 0, w.end(B))
-	w.join(A, C)
+	require.EqualValues(t, 0, w.logEnd(B))
+	w.reconnect(A, C)
 	return x
 }
 
-// TestS04_CertifiedReplicaVotesAgain
 func TestS04_CertifiedReplicaVotesAgain(t *testing.T) {
-	play(t, quorum, func(t *testing.T, w *World) {
-		x := lostAcker(t, w)
-		w.cut(A, C)
-		w.cut(C, controller)
-		w.out(A)
-		w.learn()
-		w.in(A)
+	runScenario(t, quorumSetup, func(t *testing.T, w *World) {
+		x := loseAckedRecordOnB(t, w)
+		w.disconnect(A, C)
+		w.disconnect(C, controller)
+		w.fenceNodes(A)
+		w.applyMetadata()
+		w.unfenceNodes(A)
 		w.runController()
-		require.Equal(t, A, w.head().Leader, "on its own report")
-		w.write(A, 2)
+		require.Equal(t, A, w.partitionState().Leader, "on its own report")
+		w.produceAcksAll(A, 2)
 		w.fetchLosingResponse(B) // it has nothing
 		w.deliverAll()
 		require.False(t, w.trusted(B), "it has not reached what A had then")
 		w.fetchOneBatch(B)
 		w.fetchLosingResponse(B)
 		w.deliverAll()
-		require.EqualValues(t, w.hw(A), w.end(B))
+		require.EqualValues(t, w.highWatermark(A), w.logEnd(B))
 		require.False(t, w.trusted(B), "it has what is known to be committed, and more may be")
-		w.sync(B)
+		w.replicateTo(B)
 		w.deliverAll()
 		require.True(t, w.trusted(B))
 		w.kill(A)
-		w.join(C)
-		w.out(A)
+		w.reconnect(C)
+		w.fenceNodes(A)
 		w.runController()
-		require.Equal(t, B, w.head().Leader)
-		w.sync(C)
-		require.Subset(t, reads(t, w, B), namesOf(x))
-		noLoss(t, w)
+		require.Equal(t, B, w.partitionState().Leader)
+		w.replicateTo(C)
+		require.Subset(t, consumeAll(t, w, B), recordIDsOf(x))
+		requireNoUnsafeElection(t, w)
 	})
 }
 
-// TestS06_ElectsProcessNotNode
 func TestS06_ElectsProcessNotNode(t *testing.T) {
-	play(t, quorum, func(t *testing.T, w *World) {
-		x := w.put(A, all)
-		w.sync(B)
-		w.out(A)
-		w.learn()
-		ballot := w.ballot(B, B, C)
-		w.cut(B, controller)
-		require.NoError(t, w.commit(ballot))
-		require.Equal(t, B, w.head().Leader)
-		grant := w.head()
-		epoch := w.head().LeaderEpoch
-		w.power(B)
-		w.join(B)
-		w.boot(B)
+	runScenario(t, quorumSetup, func(t *testing.T, w *World) {
+		x := w.produceOne(A, acksAll)
+		w.replicateTo(B)
+		w.fenceNodes(A)
+		w.applyMetadata()
+		ballot := w.quorumElectionCommand(B, B, C)
+		w.disconnect(B, controller)
+		require.NoError(t, w.commitMetadata(ballot))
+		require.Equal(t, B, w.partitionState().Leader)
+		grant := w.partitionState()
+		epoch := w.partitionState().LeaderEpoch
+		w.cutPower(B)
+		w.reconnect(B)
+		w.startNodes(B)
 		require.Nil(t, w.node(B).leader())
 		by := func(brokerEpoch int64) partition.Role {
 			return partition.Decide(nil, grant, B, brokerEpoch, w.log(B)).Role
 		}
 		require.Equal(t, partition.RoleLead, by(grant.LeaderBrokerEpoch))
-		require.Equal(t, partition.RoleIdle, by(w.node(B).be), "the grant is the dead process's")
-		require.Equal(t, epoch+1, w.head().LeaderEpoch)
-		w.in(A)
+		require.Equal(t, partition.RoleIdle, by(w.node(B).brokerEpoch), "the grant is the dead process's")
+		require.Equal(t, epoch+1, w.partitionState().LeaderEpoch)
+		w.unfenceNodes(A)
 		w.runController()
-		require.Equal(t, A, w.head().Leader)
-		w.runQuietly()
-		require.Equal(t, namesOf(x), reads(t, w, A))
-		noLoss(t, w)
+		require.Equal(t, A, w.partitionState().Leader)
+		w.runWithoutFaults()
+		require.Equal(t, recordIDsOf(x), consumeAll(t, w, A))
+		requireNoUnsafeElection(t, w)
 	})
 }
 
-// TestS07_ProcessTouchesNoDataBeforeItsRegistration: it would acknowledge records against its promise.
+// TestS07_ProcessTouchesNoDataBeforeItsRegistration: it would fetch from the old leader after it has reported its log for an election.
 func TestS07_ProcessTouchesNoDataBeforeItsRegistration(t *testing.T) {
-	play(t, quorum, func(t *testing.T, w *World) {
-		committed(t, w, 1)
-		w.cut(A, controller)
-		w.cut(A, C)
+	runScenario(t, quorumSetup, func(t *testing.T, w *World) {
+		produceCommitted(t, w, 1)
+		w.disconnect(A, controller)
+		w.disconnect(A, C)
 		stale := w.images[w.node(B).applied]
-		w.out(A)
-		w.learn(B, C) // B promises
+		w.fenceNodes(A)
+		w.applyMetadata(B, C) // B enters the new epoch, and stops fetching from A
 		w.kill(B)
-		x := w.put(A, all)
+		x := w.produceOne(A, acksAll)
 		s := w.node(B).registerProcess()
-		m, err := w.node(B).beginWith(s, stale)
+		m, err := w.node(B).finishStartWith(s, stale)
 		require.Error(t, err, "the image is older than the registration")
 		require.Empty(t, m.Leaders())
 		require.Nil(t, m.Ask(A))
-		require.Empty(t, m.Reports([]idOf{w.id}))
-		w.node(B).begin(s)
-		require.False(t, w.round(B), "it follows nobody")
+		require.Empty(t, m.Reports([]partitionID{w.id}))
+		w.node(B).finishStart(s)
+		require.False(t, w.fetchOnce(B), "it follows nobody")
 		require.False(t, x.done)
-		require.EqualValues(t, 1, w.hw(A))
-		w.in(B)
-		require.NoError(t, w.vote(B, B, C))
-		w.join(A)
-		w.learn()
-		w.settle()
-		require.True(t, x.refused())
+		require.EqualValues(t, 1, w.highWatermark(A))
+		w.unfenceNodes(B)
+		require.NoError(t, w.electByQuorum(B, B, C))
+		w.reconnect(A)
+		w.applyMetadata()
+		w.checkProduceResponses()
+		require.True(t, x.rejected())
 	})
 }
 
-// TestS08_FetchInFlightMayStillCommit
 func TestS08_FetchInFlightMayStillCommit(t *testing.T) {
-	play(t, quorum, func(t *testing.T, w *World) {
-		first := committed(t, w, 9)
-		w.cut(A, C)
-		x := w.put(A, all)
-		w.round(B)
+	runScenario(t, quorumSetup, func(t *testing.T, w *World) {
+		first := produceCommitted(t, w, 9)
+		w.disconnect(A, C)
+		x := w.produceOne(A, acksAll)
+		w.fetchOnce(B)
 		f := w.nextFetch(B)
-		w.cut(A, controller)
-		w.out(A)
-		w.learn(B, C) // they promise
+		w.disconnect(A, controller)
+		w.fenceNodes(A)
+		w.applyMetadata(B, C) // they enter the new epoch, and stop fetching from A
 		require.True(t, w.serveFetch(f))
-		require.EqualValues(t, 10, w.hw(A))
+		require.EqualValues(t, 10, w.highWatermark(A))
 		require.True(t, x.acked())
-		require.ErrorIs(t, w.commit(w.ballot(C, B, C)), metadata.ErrNotEligible)
-		require.NoError(t, w.vote(B, B, C))
-		w.sync(C)
-		require.Equal(t, namesOf(append(first, x)...), reads(t, w, B))
+		require.ErrorIs(t, w.commitMetadata(w.quorumElectionCommand(C, B, C)), metadata.ErrNotEligible)
+		require.NoError(t, w.electByQuorum(B, B, C))
+		w.replicateTo(C)
+		require.Equal(t, recordIDsOf(append(first, x)...), consumeAll(t, w, B))
 	})
 }
 
-// TestS09_PausedLeaderAcknowledgesNothing
 func TestS09_PausedLeaderAcknowledgesNothing(t *testing.T) {
-	byBoth(t, Setup{}, func(t *testing.T, w *World) {
-		first := committed(t, w, 2)
-		w.cut(A, controller)
+	forEachRuleAndDurability(t, Setup{}, func(t *testing.T, w *World) {
+		first := produceCommitted(t, w, 2)
+		w.disconnect(A, controller)
 		failover(t, w, B, B, C)
-		y := w.put(B, all)
-		w.sync(C)
+		y := w.produceOne(B, acksAll)
+		w.replicateTo(C)
 		require.True(t, y.acked())
-		z, weak := w.put(A, all), w.put(A, 1)
-		w.round(B)
-		w.round(C)
+		z, weak := w.produceOne(A, acksAll), w.produceOne(A, 1)
+		w.fetchOnce(B)
+		w.fetchOnce(C)
 		require.False(t, z.done)
 		require.True(t, weak.acked(), "one copy was all it asked for")
-		require.EqualValues(t, 2, w.hw(A))
-		require.Equal(t, namesOf(first...), reads(t, w, A))
-		w.join(A)
-		w.learn(A)
-		w.settle()
+		require.EqualValues(t, 2, w.highWatermark(A))
+		require.Equal(t, recordIDsOf(first...), consumeAll(t, w, A))
+		w.reconnect(A)
+		w.applyMetadata(A)
+		w.checkProduceResponses()
 		require.ErrorIs(t, z.result.Err, partition.ErrNotLeader)
 		require.Nil(t, w.node(A).leader())
-		w.sync(A)
-		require.Equal(t, w.names(B), w.names(A))
-		require.Equal(t, namesOf(append(first, y)...), reads(t, w, B))
+		w.replicateTo(A)
+		require.Equal(t, w.recordIDs(B), w.recordIDs(A))
+		require.Equal(t, recordIDsOf(append(first, y)...), consumeAll(t, w, B))
 	})
 }
 
 // TestS12_OneLeaderPerEpochAcrossControllers: controllers die after each command, and commands arrive twice.
 func TestS12_OneLeaderPerEpochAcrossControllers(t *testing.T) {
-	play(t, quorum, func(t *testing.T, w *World) {
-		committed(t, w, 2)
-		p := w.head()
+	runScenario(t, quorumSetup, func(t *testing.T, w *World) {
+		produceCommitted(t, w, 2)
+		p := w.partitionState()
 		begin := &metadata.BeginElection{Elections: []metadata.ElectionStart{{Partition: w.id, LeaderEpoch: p.LeaderEpoch, Leader: A}}}
-		require.NoError(t, w.commit(begin))
+		require.NoError(t, w.commitMetadata(begin))
 		w.newTerm() // another controller
-		require.ErrorIs(t, w.commit(begin), metadata.ErrFencedLeaderEpoch)
-		w.learn()
-		ballot := w.ballot(B, A, B, C)
-		require.NoError(t, w.commit(ballot))
+		require.ErrorIs(t, w.commitMetadata(begin), metadata.ErrFencedLeaderEpoch)
+		w.applyMetadata()
+		ballot := w.quorumElectionCommand(B, A, B, C)
+		require.NoError(t, w.commitMetadata(ballot))
 		w.newTerm()
-		other := w.head().LeaderEpoch
-		require.ErrorIs(t, w.commit(ballot), metadata.ErrElectionNotNeeded)
-		require.ErrorIs(t, w.commit(begin), metadata.ErrFencedLeaderEpoch)
+		other := w.partitionState().LeaderEpoch
+		require.ErrorIs(t, w.commitMetadata(ballot), metadata.ErrElectionNotNeeded)
+		require.ErrorIs(t, w.commitMetadata(begin), metadata.ErrFencedLeaderEpoch)
 		w.runController()
-		require.Equal(t, B, w.head().Leader)
-		require.Equal(t, other, w.head().LeaderEpoch)
+		require.Equal(t, B, w.partitionState().Leader)
+		require.Equal(t, other, w.partitionState().LeaderEpoch)
 	})
 }
 
@@ -338,12 +333,12 @@ func TestS12_OneLeaderPerEpochAcrossControllers(t *testing.T) {
 func withoutController(t *testing.T, w *World) {
 	t.Helper()
 	for _, id := range w.ids() {
-		w.cut(id, controller)
+		w.disconnect(id, controller)
 	}
 	for range 6 {
-		x := w.put(A, all)
-		w.sync(B, C)
-		w.pass(10 * time.Second)
+		x := w.produceOne(A, acksAll)
+		w.replicateTo(B, C)
+		w.advanceTime(10 * time.Second)
 		require.True(t, x.acked())
 	}
 	w.kill(C)
@@ -351,106 +346,106 @@ func withoutController(t *testing.T, w *World) {
 
 // TestS13_AcknowledgesWithoutController, with a majority.
 func TestS13_AcknowledgesWithoutController(t *testing.T) {
-	play(t, quorum, func(t *testing.T, w *World) {
+	runScenario(t, quorumSetup, func(t *testing.T, w *World) {
 		withoutController(t, w)
 		for range 3 {
-			x := w.put(A, all)
-			w.sync(B)
-			w.pass(10 * time.Second)
+			x := w.produceOne(A, acksAll)
+			w.replicateTo(B)
+			w.advanceTime(10 * time.Second)
 			require.True(t, x.acked())
 		}
-		names := reads(t, w, A)
+		recordIDs := consumeAll(t, w, A)
 		w.kill(A)
 		require.Nil(t, w.node(B).leader(), "unavailable")
-		require.False(t, w.round(B))
-		w.join(A)
-		w.join(B)
-		w.join(C)
-		w.boot(A, C)
-		w.runQuietly()
-		require.Equal(t, names, reads(t, w, w.head().Leader))
-		noLoss(t, w)
+		require.False(t, w.fetchOnce(B))
+		w.reconnect(A)
+		w.reconnect(B)
+		w.reconnect(C)
+		w.startNodes(A, C)
+		w.runWithoutFaults()
+		require.Equal(t, recordIDs, consumeAll(t, w, w.partitionState().Leader))
+		requireNoUnsafeElection(t, w)
 	})
 }
 
 // TestS14_ISRDoesNotShrinkWithoutController: acknowledgements stop when one of them dies.
 func TestS14_ISRDoesNotShrinkWithoutController(t *testing.T) {
-	play(t, Setup{}, func(t *testing.T, w *World) {
+	runScenario(t, Setup{}, func(t *testing.T, w *World) {
 		withoutController(t, w)
-		x, hw := w.put(A, all), w.hw(A)
+		x, hw := w.produceOne(A, acksAll), w.highWatermark(A)
 		for range 5 {
-			w.sync(B)
-			w.pass(10 * time.Second)
+			w.replicateTo(B)
+			w.advanceTime(10 * time.Second)
 		}
 		require.False(t, x.done)
-		require.Equal(t, hw, w.hw(A))
-		w.held("alter") // gets lost
-		w.join(A)
-		w.join(B)
-		w.out(C)
-		w.runQuietly()
+		require.Equal(t, hw, w.highWatermark(A))
+		w.takeMessages("alter") // gets lost
+		w.reconnect(A)
+		w.reconnect(B)
+		w.fenceNodes(C)
+		w.runWithoutFaults()
 		require.True(t, x.acked())
-		noLoss(t, w)
+		requireNoUnsafeElection(t, w)
 	})
 }
 
 // TestS23_TwoOfFiveLosePower, and a third is away.
 func TestS23_TwoOfFiveLosePower(t *testing.T) {
 	five := Setup{Rule: metadata.RuleQuorum, Replicas: 5, MinISR: 3}
-	begin := func(t *testing.T, w *World) []*sent {
-		x := committed(t, w, 3)
-		w.power(D, E)
-		w.boot(D, E)
+	begin := func(t *testing.T, w *World) []*produceCall {
+		x := produceCommitted(t, w, 3)
+		w.cutPower(D, E)
+		w.startNodes(D, E)
 		require.False(t, w.trusted(D))
 		require.False(t, w.trusted(E))
 		return x
 	}
 	t.Run("a follower is cut off", func(t *testing.T) {
-		play(t, five, func(t *testing.T, w *World) {
+		runScenario(t, five, func(t *testing.T, w *World) {
 			begin(t, w)
 			w.isolate(B)
-			w.out(B)
-			w.learn()
-			x := w.put(A, all)
-			w.sync(C, D, E)
+			w.fenceNodes(B)
+			w.applyMetadata()
+			x := w.produceOne(A, acksAll)
+			w.replicateTo(C, D, E)
 			require.True(t, x.acked(), "the leader counts those that recover")
 			w.deliverAll()
 			require.True(t, w.trusted(D))
 			require.True(t, w.trusted(E))
-			noLoss(t, w)
+			requireNoUnsafeElection(t, w)
 		})
 	})
 	t.Run("the leader is cut off", func(t *testing.T) {
-		play(t, five, func(t *testing.T, w *World) {
+		runScenario(t, five, func(t *testing.T, w *World) {
 			x := begin(t, w)
 			w.isolate(A)
-			w.out(A)
-			w.runQuietly()
-			notLed(t, w)
-			why := w.term.duties.WaitingWhy(w.id)
+			w.fenceNodes(A)
+			w.runWithoutFaults()
+			requireOffline(t, w)
+			why := w.term.reconciler.WaitingWhy(w.id)
 			require.Contains(t, why, "away: [1]")
 			require.Contains(t, why, "may have lost records: [4 5]")
-			w.join(A)
-			w.in(A)
-			w.runQuietly()
-			require.Equal(t, A, w.head().Leader)
-			require.Equal(t, namesOf(x...), reads(t, w, A))
-			noLoss(t, w)
+			w.reconnect(A)
+			w.unfenceNodes(A)
+			w.runWithoutFaults()
+			require.Equal(t, A, w.partitionState().Leader)
+			require.Equal(t, recordIDsOf(x...), consumeAll(t, w, A))
+			requireNoUnsafeElection(t, w)
 		})
 	})
 	t.Run("the leader is fenced by mistake", func(t *testing.T) {
-		play(t, five, func(t *testing.T, w *World) {
+		runScenario(t, five, func(t *testing.T, w *World) {
 			x := begin(t, w)
-			w.cut(B, controller)
-			w.out(A)
-			w.learn()
-			w.in(A)
+			w.disconnect(B, controller)
+			w.fenceNodes(A)
+			w.applyMetadata()
+			w.unfenceNodes(A)
 			w.runController()
-			require.Equal(t, A, w.head().Leader, "the last leader, on its own report")
-			w.join(B)
-			w.runQuietly()
-			require.Equal(t, namesOf(x...), reads(t, w, A))
-			noLoss(t, w)
+			require.Equal(t, A, w.partitionState().Leader, "the last leader, on its own report")
+			w.reconnect(B)
+			w.runWithoutFaults()
+			require.Equal(t, recordIDsOf(x...), consumeAll(t, w, A))
+			requireNoUnsafeElection(t, w)
 		})
 	})
 }

@@ -10,76 +10,73 @@ import (
 	"cordwood/fsm/partition"
 )
 
-// TestS15_LeaderCountsMemberUntilRecordRemovesIt
 func TestS15_LeaderCountsMemberUntilRecordRemovesIt(t *testing.T) {
-	play(t, Setup{}, func(t *testing.T, w *World) {
-		committed(t, w, 2)
-		w.cut(C, A)
-		x := w.put(A, all)
+	runScenario(t, Setup{}, func(t *testing.T, w *World) {
+		produceCommitted(t, w, 2)
+		w.disconnect(C, A)
+		x := w.produceOne(A, acksAll)
 		for range 4 {
-			w.sync(B)
-			w.pass(3 * time.Second)
+			w.replicateTo(B)
+			w.advanceTime(3 * time.Second)
 		}
-		shrink := w.held("alter")
+		shrink := w.takeMessages("alter")
 		require.NotEmpty(t, shrink)
-		w.cut(A, controller)
-		require.NoError(t, w.commit(shrink[0].cmd))
-		require.ElementsMatch(t, []int32{A, B}, w.head().ISR)
-		w.sync(B)
+		w.disconnect(A, controller)
+		require.NoError(t, w.commitMetadata(shrink[0].cmd))
+		require.ElementsMatch(t, []int32{A, B}, w.partitionState().ISR)
+		w.replicateTo(B)
 		require.False(t, x.done, "the record has not come")
-		require.EqualValues(t, 2, w.hw(A))
+		require.EqualValues(t, 2, w.highWatermark(A))
 		require.ElementsMatch(t, []int32{A, B, C}, w.node(A).leader().MaximalISR())
-		w.join(A, controller)
-		w.learn(A)
-		w.settle()
+		w.reconnect(A, controller)
+		w.applyMetadata(A)
+		w.checkProduceResponses()
 		require.True(t, x.acked())
 	})
 }
 
-// leavesISR removes C from the ISR, lets it catch up, and returns the proposal that would add it again.
-func leavesISR(t *testing.T, w *World) *message {
+// proposalToReaddC removes C from the ISR, lets it catch up, and returns the proposal that would add it again.
+func proposalToReaddC(t *testing.T, w *World) *message {
 	t.Helper()
-	w.out(C)
-	w.learn()
-	w.in(C)
-	w.learn()
-	w.sync(B, C)
-	expand := w.held("alter")
+	w.fenceNodes(C)
+	w.applyMetadata()
+	w.unfenceNodes(C)
+	w.applyMetadata()
+	w.replicateTo(B, C)
+	expand := w.takeMessages("alter")
 	require.NotEmpty(t, expand)
-	require.ElementsMatch(t, []int32{A, B}, w.head().ISR)
+	require.ElementsMatch(t, []int32{A, B}, w.partitionState().ISR)
 	return expand[0]
 }
 
-// TestS16_RejectsISRProposalOfOldLeader
 func TestS16_RejectsISRProposalOfOldLeader(t *testing.T) {
-	play(t, Setup{}, func(t *testing.T, w *World) {
-		x := committed(t, w, 2)
-		expand := leavesISR(t, w)
-		w.out(A)
-		require.Equal(t, B, w.head().Leader)
-		require.ErrorIs(t, w.commit(expand.cmd), metadata.ErrFencedLeaderEpoch)
-		require.ErrorIs(t, w.elect(C), metadata.ErrNotEligible)
-		w.out(B)
-		require.ErrorIs(t, w.elect(C), metadata.ErrNotEligible)
-		require.Equal(t, metadata.NoNode, w.head().Leader)
-		w.learn()
-		w.in(B)
-		w.runQuietly()
-		require.Equal(t, namesOf(x...), reads(t, w, w.head().Leader))
-		noLoss(t, w)
+	runScenario(t, Setup{}, func(t *testing.T, w *World) {
+		x := produceCommitted(t, w, 2)
+		expand := proposalToReaddC(t, w)
+		w.fenceNodes(A)
+		require.Equal(t, B, w.partitionState().Leader)
+		require.ErrorIs(t, w.commitMetadata(expand.cmd), metadata.ErrFencedLeaderEpoch)
+		require.ErrorIs(t, w.electFromISR(C), metadata.ErrNotEligible)
+		w.fenceNodes(B)
+		require.ErrorIs(t, w.electFromISR(C), metadata.ErrNotEligible)
+		require.Equal(t, metadata.NoNode, w.partitionState().Leader)
+		w.applyMetadata()
+		w.unfenceNodes(B)
+		w.runWithoutFaults()
+		require.Equal(t, recordIDsOf(x...), consumeAll(t, w, w.partitionState().Leader))
+		requireNoUnsafeElection(t, w)
 	})
 }
 
-// TestS17_ISRProposalNamesProcesses
 func TestS17_ISRProposalNamesProcesses(t *testing.T) {
-	play(t, Setup{}, func(t *testing.T, w *World) {
-		committed(t, w, 2)
-		expand := leavesISR(t, w)
-		w.power(C)
+	runScenario(t, Setup{}, func(t *testing.T, w *World) {
+		produceCommitted(t, w, 2)
+		expand := proposalToReaddC(t, w)
+		w.cutPower(C)
 		w.node(C).start()
-		w.in(C) // unfenced, and empty
-		require.ErrorIs(t, w.commit(expand.cmd), metadata.ErrIneligibleReplica)
-		require.ElementsMatch(t, []int32{A, B}, w.head().ISR)
+		w.unfenceNodes(C) // unfenced, and empty
+		require.ErrorIs(t, w.commitMetadata(expand.cmd), metadata.ErrIneligibleReplica)
+		require.ElementsMatch(t, []int32{A, B}, w.partitionState().ISR)
 	})
 }
 
@@ -87,35 +84,35 @@ func TestS17_ISRProposalNamesProcesses(t *testing.T) {
 func TestS18_PositionCountsForOneProcess(t *testing.T) {
 	for _, aware := range []bool{false, true} {
 		t.Run(map[bool]string{false: "the leader does not know", true: "the leader knows"}[aware], func(t *testing.T) {
-			play(t, Setup{}, func(t *testing.T, w *World) {
-				committed(t, w, 2)
-				w.out(C)
-				w.learn()
-				w.in(C)
-				w.learn()
-				w.round(C)
-				w.held("alter")
+			runScenario(t, Setup{}, func(t *testing.T, w *World) {
+				produceCommitted(t, w, 2)
+				w.fenceNodes(C)
+				w.applyMetadata()
+				w.unfenceNodes(C)
+				w.applyMetadata()
+				w.fetchOnce(C)
+				w.takeMessages("alter")
 				old := w.nextFetch(C)
-				w.power(C)
+				w.cutPower(C)
 				w.node(C).start()
-				w.in(C)
+				w.unfenceNodes(C)
 				if aware {
-					w.learn(A)
+					w.applyMetadata(A)
 				}
-				w.pass(time.Second)
-				w.held("alter")
+				w.advanceTime(time.Second)
+				w.takeMessages("alter")
 				served := w.serveFetch(old)
 				require.Equal(t, !aware, served)
-				w.pass(time.Second)
-				for _, m := range w.held("alter") {
+				w.advanceTime(time.Second)
+				for _, m := range w.takeMessages("alter") {
 					for _, member := range m.cmd.(*metadata.AlterPartitions).Changes[0].ISR {
 						if member.ID == C {
 							require.False(t, aware)
-							require.ErrorIs(t, w.commit(m.cmd), metadata.ErrIneligibleReplica)
+							require.ErrorIs(t, w.commitMetadata(m.cmd), metadata.ErrIneligibleReplica)
 						}
 					}
 				}
-				require.ElementsMatch(t, []int32{A, B}, w.head().ISR)
+				require.ElementsMatch(t, []int32{A, B}, w.partitionState().ISR)
 			})
 		})
 	}
@@ -123,248 +120,246 @@ func TestS18_PositionCountsForOneProcess(t *testing.T) {
 
 // TestS19_ReplicaJoinsISRAboveEpochStart: its high watermark may be behind the true one.
 func TestS19_ReplicaJoinsISRAboveEpochStart(t *testing.T) {
-	play(t, Setup{}, func(t *testing.T, w *World) {
-		committed(t, w, 2)
-		w.out(C)
-		w.learn()
-		x := w.write(A, 2)
-		w.round(B)
+	runScenario(t, Setup{}, func(t *testing.T, w *World) {
+		produceCommitted(t, w, 2)
+		w.fenceNodes(C)
+		w.applyMetadata()
+		x := w.produceAcksAll(A, 2)
+		w.fetchOnce(B)
 		w.fetchLosingResponse(B) // A commits, B does not learn of it
 		require.True(t, x[1].acked())
-		require.EqualValues(t, 4, w.hw(A))
-		require.EqualValues(t, 2, w.hw(B))
+		require.EqualValues(t, 4, w.highWatermark(A))
+		require.EqualValues(t, 2, w.highWatermark(B))
 		w.kill(A)
-		w.out(A)
-		w.in(C)
-		w.learn()
-		require.Equal(t, B, w.head().Leader)
+		w.fenceNodes(A)
+		w.unfenceNodes(C)
+		w.applyMetadata()
+		require.Equal(t, B, w.partitionState().Leader)
 		w.fetchLosingResponse(C) // at 2
-		require.EqualValues(t, 2, w.hw(B))
-		require.Empty(t, w.held("alter"), "2 is B's high watermark, and not the true one")
+		require.EqualValues(t, 2, w.highWatermark(B))
+		require.Empty(t, w.takeMessages("alter"), "2 is B's high watermark, and not the true one")
 		w.fetchOneBatch(C) // 3
-		require.Empty(t, w.held("alter"))
-		w.sync(C)
-		require.NotEmpty(t, w.held("alter"))
-		w.pass(time.Second)
+		require.Empty(t, w.takeMessages("alter"))
+		w.replicateTo(C)
+		require.NotEmpty(t, w.takeMessages("alter"))
+		w.advanceTime(time.Second)
 		w.deliverAll()
-		require.ElementsMatch(t, []int32{B, C}, w.head().ISR)
+		require.ElementsMatch(t, []int32{B, C}, w.partitionState().ISR)
 	})
 }
 
 // TestS19b_MemberWithoutMemoryStartsAgain: it was in sync when the leadership began.
 func TestS19b_MemberWithoutMemoryStartsAgain(t *testing.T) {
-	play(t, Setup{}, func(t *testing.T, w *World) {
-		committed(t, w, 2)
-		w.put(A, all)
-		w.round(B)
-		w.round(C)
+	runScenario(t, Setup{}, func(t *testing.T, w *World) {
+		produceCommitted(t, w, 2)
+		w.produceOne(A, acksAll)
+		w.fetchOnce(B)
+		w.fetchOnce(C)
 		w.node(C).replica().Flush() // three records
-		x := w.put(A, all)
-		w.round(B)
-		w.round(C)
+		x := w.produceOne(A, acksAll)
+		w.fetchOnce(B)
+		w.fetchOnce(C)
 		w.fetchLosingResponse(B)
 		w.fetchLosingResponse(C)
 		require.True(t, x.acked())
-		require.EqualValues(t, 4, w.hw(A))
+		require.EqualValues(t, 4, w.highWatermark(A))
 		w.kill(A)
-		w.out(A)
-		w.learn()
-		require.Equal(t, B, w.head().Leader)
-		require.ElementsMatch(t, []int32{B, C}, w.head().ISR)
-		require.Less(t, w.hw(B), int64(4))
-		w.power(C)
-		w.boot(C)
-		w.learn()
-		require.EqualValues(t, 3, w.end(C))
-		require.GreaterOrEqual(t, w.end(C), w.hw(B))
+		w.fenceNodes(A)
+		w.applyMetadata()
+		require.Equal(t, B, w.partitionState().Leader)
+		require.ElementsMatch(t, []int32{B, C}, w.partitionState().ISR)
+		require.Less(t, w.highWatermark(B), int64(4))
+		w.cutPower(C)
+		w.startNodes(C)
+		w.applyMetadata()
+		require.EqualValues(t, 3, w.logEnd(C))
+		require.GreaterOrEqual(t, w.logEnd(C), w.highWatermark(B))
 		w.fetchLosingResponse(C)
-		require.Empty(t, w.held("alter"), "3 of the 4 committed records")
-		w.runQuietly()
-		require.ElementsMatch(t, []int32{B, C}, w.head().ISR)
+		require.Empty(t, w.takeMessages("alter"), "3 of the 4 committed records")
+		w.runWithoutFaults()
+		require.ElementsMatch(t, []int32{B, C}, w.partitionState().ISR)
 	})
 }
 
-// TestS20_ELRMemberLeadsWhenLastISRMemberLostMemory
 func TestS20_ELRMemberLeadsWhenLastISRMemberLostMemory(t *testing.T) {
 	t.Run("fenced one by one", func(t *testing.T) {
-		play(t, Setup{}, func(t *testing.T, w *World) {
-			x := committed(t, w, 2)
-			w.out(C)
-			w.learn()
-			y := w.put(A, all)
-			w.sync(B)
+		runScenario(t, Setup{}, func(t *testing.T, w *World) {
+			x := produceCommitted(t, w, 2)
+			w.fenceNodes(C)
+			w.applyMetadata()
+			y := w.produceOne(A, acksAll)
+			w.replicateTo(B)
 			require.True(t, y.acked())
-			w.out(B)
-			w.learn()
-			require.Equal(t, []int32{A}, w.head().ISR)
-			require.Equal(t, []int32{B}, w.head().ELR)
-			z := w.put(A, all)
-			w.settle()
+			w.fenceNodes(B)
+			w.applyMetadata()
+			require.Equal(t, []int32{A}, w.partitionState().ISR)
+			require.Equal(t, []int32{B}, w.partitionState().ELR)
+			z := w.produceOne(A, acksAll)
+			w.checkProduceResponses()
 			require.ErrorIs(t, z.result.Err, partition.ErrNotEnoughReplicas)
-			w.power(A)
-			w.boot(A)
-			require.Equal(t, metadata.NoNode, w.head().Leader)
-			w.in(C)
-			require.ErrorIs(t, w.elect(C), metadata.ErrNotEligible)
-			w.in(B)
+			w.cutPower(A)
+			w.startNodes(A)
+			require.Equal(t, metadata.NoNode, w.partitionState().Leader)
+			w.unfenceNodes(C)
+			require.ErrorIs(t, w.electFromISR(C), metadata.ErrNotEligible)
+			w.unfenceNodes(B)
 			w.runController()
-			require.Equal(t, B, w.head().Leader)
-			w.runQuietly()
-			require.Equal(t, namesOf(append(x, y)...), reads(t, w, B))
-			noLoss(t, w)
+			require.Equal(t, B, w.partitionState().Leader)
+			w.runWithoutFaults()
+			require.Equal(t, recordIDsOf(append(x, y)...), consumeAll(t, w, B))
+			requireNoUnsafeElection(t, w)
 		})
 	})
 	t.Run("by one proposal", func(t *testing.T) {
-		play(t, Setup{KeepLeaders: true}, func(t *testing.T, w *World) {
-			x := committed(t, w, 2)
-			w.cut(A, B)
-			w.cut(A, C)
-			w.put(A, 1)
-			w.pass(11 * time.Second)
+		runScenario(t, Setup{KeepLeaders: true}, func(t *testing.T, w *World) {
+			x := produceCommitted(t, w, 2)
+			w.disconnect(A, B)
+			w.disconnect(A, C)
+			w.produceOne(A, 1)
+			w.advanceTime(11 * time.Second)
 			w.deliverAll()
-			require.Equal(t, []int32{A}, w.head().ISR)
-			require.ElementsMatch(t, []int32{B, C}, w.head().ELR)
-			w.power(A)
-			w.join(A)
-			w.boot(A)
-			w.runQuietly()
-			require.Contains(t, []int32{B, C}, w.head().Leader)
-			require.Equal(t, namesOf(x...), reads(t, w, w.head().Leader))
-			require.Equal(t, w.names(B), w.names(A))
-			noLoss(t, w)
+			require.Equal(t, []int32{A}, w.partitionState().ISR)
+			require.ElementsMatch(t, []int32{B, C}, w.partitionState().ELR)
+			w.cutPower(A)
+			w.reconnect(A)
+			w.startNodes(A)
+			w.runWithoutFaults()
+			require.Contains(t, []int32{B, C}, w.partitionState().Leader)
+			require.Equal(t, recordIDsOf(x...), consumeAll(t, w, w.partitionState().Leader))
+			require.Equal(t, w.recordIDs(B), w.recordIDs(A))
+			requireNoUnsafeElection(t, w)
 		})
 	})
 }
 
-// TestS21_KillingAllProcessesLosesNothing
 func TestS21_KillingAllProcessesLosesNothing(t *testing.T) {
-	byBoth(t, Setup{}, func(t *testing.T, w *World) {
-		x := committed(t, w, 3)
+	forEachRuleAndDurability(t, Setup{}, func(t *testing.T, w *World) {
+		x := produceCommitted(t, w, 3)
 		w.kill(A, B, C)
-		w.boot(A, B, C)
+		w.startNodes(A, B, C)
 		for _, id := range []int32{A, B, C} {
 			require.Equal(t, metadata.RestartProcessCrash, w.image().Broker(id).Class)
 			require.True(t, w.trusted(id))
 		}
-		w.runQuietly()
-		require.NotEqual(t, metadata.NoNode, w.head().Leader)
-		require.Equal(t, namesOf(x...), reads(t, w, w.head().Leader))
-		noLoss(t, w)
+		w.runWithoutFaults()
+		require.NotEqual(t, metadata.NoNode, w.partitionState().Leader)
+		require.Equal(t, recordIDsOf(x...), consumeAll(t, w, w.partitionState().Leader))
+		requireNoUnsafeElection(t, w)
 	})
 }
 
-// TestS22_MostCompleteLogLeadsAfterPowerLossOfAll
 func TestS22_MostCompleteLogLeadsAfterPowerLossOfAll(t *testing.T) {
-	byRule(t, Setup{KeepLeaders: true}, func(t *testing.T, w *World) {
+	forEachRule(t, Setup{KeepLeaders: true}, func(t *testing.T, w *World) {
 		kept := allLosePower(t, w)
-		w.boot(A, B)
-		w.runQuietly()
-		require.Equal(t, metadata.NoNode, w.head().Leader)
-		noLoss(t, w)
-		require.Equal(t, w.head().Rule == metadata.RuleQuorum, w.offlineUnsafe(), "by the ISR rule C may have everything, for all that is known")
+		w.startNodes(A, B)
+		w.runWithoutFaults()
+		require.Equal(t, metadata.NoNode, w.partitionState().Leader)
+		requireNoUnsafeElection(t, w)
+		require.Equal(t, w.partitionState().Rule == metadata.RuleQuorum, w.offlineUnsafe(),
+			"by the ISR rule C may have everything, for all that is known")
 		if w.offlineUnsafe() {
-			require.Equal(t, "recovery.policy wait-all: no report from nodes 3", w.term.duties.WaitingWhy(w.id))
+			require.Equal(t, "recovery.policy wait-all: no report from nodes 3", w.term.reconciler.WaitingWhy(w.id))
 		}
-		w.boot(C)
-		w.runQuietly()
-		require.Equal(t, B, w.head().Leader)
-		require.Equal(t, 1, w.shadow.losses)
-		require.Equal(t, w.head().LossEpoch, w.head().LeaderEpoch)
-		require.Equal(t, kept, reads(t, w, B))
+		w.startNodes(C)
+		w.runWithoutFaults()
+		require.Equal(t, B, w.partitionState().Leader)
+		require.Equal(t, 1, w.shadow.unsafeElections)
+		require.Equal(t, w.partitionState().LossEpoch, w.partitionState().LeaderEpoch)
+		require.Equal(t, kept, consumeAll(t, w, B))
 		for _, id := range []int32{A, C} {
-			require.Equal(t, kept, w.names(id))
+			require.Equal(t, kept, w.recordIDs(id))
 		}
 	})
 }
 
 // allLosePower leaves B with the three oldest of five committed records, the third of a newer epoch; A with six records of
-// an older epoch, two of them committed; C with nothing and the memory of five. It returns what B has kept.
+// an older epoch, two of them committed; C with nothing but a checkpointed high watermark of five. It returns what B has kept.
 func allLosePower(t *testing.T, w *World) []int {
 	t.Helper()
-	committed(t, w, 2)
-	w.cut(A, B)
-	w.cut(A, C)
-	w.write(A, 4)
+	produceCommitted(t, w, 2)
+	w.disconnect(A, B)
+	w.disconnect(A, C)
+	w.produceAcksAll(A, 4)
 	w.node(A).replica().Flush()
-	w.cut(A, controller)
+	w.disconnect(A, controller)
 	failover(t, w, B, B, C)
-	w.put(B, all)
+	w.produceOne(B, acksAll)
 	w.node(B).replica().Flush()
-	kept := w.names(B)
+	kept := w.recordIDs(B)
 	for range 2 {
-		w.put(B, all)
-		w.sync(C)
+		w.produceOne(B, acksAll)
+		w.replicateTo(C)
 	}
-	require.EqualValues(t, w.end(B), w.hw(C))
+	require.EqualValues(t, w.logEnd(B), w.highWatermark(C))
 	for _, id := range []int32{A, B, C} {
 		w.node(id).checkpoint()
 	}
-	w.power(A, B, C)
-	w.join(A)
-	w.out(A, B, C)
+	w.cutPower(A, B, C)
+	w.reconnect(A)
+	w.fenceNodes(A, B, C)
 	return kept
 }
 
-// TestS47_OnlyRecordsChangeWhomLeaderCounts, not the answers to its proposals.
+// TestS47_OnlyRecordsChangeWhomLeaderCounts, not the responses to its proposals.
 func TestS47_OnlyRecordsChangeWhomLeaderCounts(t *testing.T) {
-	counted := func(t *testing.T, w *World, first []*sent) {
+	counted := func(t *testing.T, w *World, first []*produceCall) {
 		t.Helper()
-		x := w.put(A, all)
-		w.sync(B)
+		x := w.produceOne(A, acksAll)
+		w.replicateTo(B)
 		require.False(t, x.done)
-		require.EqualValues(t, 2, w.hw(A), "C counts")
-		require.NoError(t, w.elect(C))
-		w.learn(B, C)
-		w.sync(B)
-		require.Equal(t, namesOf(first...), w.names(C))
-		w.join(A)
-		w.learn()
-		w.sync(A, B)
+		require.EqualValues(t, 2, w.highWatermark(A), "C counts")
+		require.NoError(t, w.electFromISR(C))
+		w.applyMetadata(B, C)
+		w.replicateTo(B)
+		require.Equal(t, recordIDsOf(first...), w.recordIDs(C))
+		w.reconnect(A)
+		w.applyMetadata()
+		w.replicateTo(A, B)
 		require.False(t, x.acked())
 	}
 	t.Run("accepted, and refused the second time", func(t *testing.T) {
-		play(t, Setup{}, func(t *testing.T, w *World) {
-			first := committed(t, w, 2)
-			expand := leavesISR(t, w)
-			w.cut(A, C)
-			require.NoError(t, w.commit(expand.cmd))
-			require.ErrorIs(t, w.commit(expand.cmd), metadata.ErrInvalidUpdate)
-			w.cut(A, controller)
+		runScenario(t, Setup{}, func(t *testing.T, w *World) {
+			first := produceCommitted(t, w, 2)
+			expand := proposalToReaddC(t, w)
+			w.disconnect(A, C)
+			require.NoError(t, w.commitMetadata(expand.cmd))
+			require.ErrorIs(t, w.commitMetadata(expand.cmd), metadata.ErrInvalidUpdate)
+			w.disconnect(A, controller)
 			counted(t, w, first)
 		})
 	})
 	t.Run("another record comes first", func(t *testing.T) {
-		play(t, Setup{}, func(t *testing.T, w *World) {
-			first := committed(t, w, 2)
-			expand := leavesISR(t, w)
-			w.cut(A, C)
-			w.put(A, all)
+		runScenario(t, Setup{}, func(t *testing.T, w *World) {
+			first := produceCommitted(t, w, 2)
+			expand := proposalToReaddC(t, w)
+			w.disconnect(A, C)
+			w.produceOne(A, acksAll)
 			for range 5 { // C lags, and A would remove it again
-				w.sync(B)
-				w.pass(3 * time.Second)
+				w.replicateTo(B)
+				w.advanceTime(3 * time.Second)
 			}
-			w.held("alter")
-			epoch := w.head().PartitionEpoch
-			require.NoError(t, w.alter(metadata.TopicConfigChange{Recovery: metadata.RecoverManual}))
-			require.Equal(t, epoch, w.head().PartitionEpoch, "it says nothing about the proposal")
-			w.learn(A)
-			w.held("alter")
-			w.cut(A, controller)
-			require.NoError(t, w.commit(expand.cmd))
+			w.takeMessages("alter")
+			epoch := w.partitionState().PartitionEpoch
+			require.NoError(t, w.alterTopic(metadata.TopicConfigChange{Recovery: metadata.RecoverManual}))
+			require.Equal(t, epoch, w.partitionState().PartitionEpoch, "it says nothing about the proposal")
+			w.applyMetadata(A)
+			w.takeMessages("alter")
+			w.disconnect(A, controller)
+			require.NoError(t, w.commitMetadata(expand.cmd))
 			counted(t, w, first)
 		})
 	})
 	t.Run("refused, and accepted when it comes again", func(t *testing.T) {
-		play(t, Setup{}, func(t *testing.T, w *World) {
-			first := committed(t, w, 2)
-			expand := leavesISR(t, w)
-			w.cut(A, C)
-			w.cut(A, controller)
-			w.out(C)
-			require.ErrorIs(t, w.commit(expand.cmd), metadata.ErrIneligibleReplica)
-			w.in(C)
-			require.NoError(t, w.commit(expand.cmd))
-			require.Contains(t, w.head().ISR, C)
+		runScenario(t, Setup{}, func(t *testing.T, w *World) {
+			first := produceCommitted(t, w, 2)
+			expand := proposalToReaddC(t, w)
+			w.disconnect(A, C)
+			w.disconnect(A, controller)
+			w.fenceNodes(C)
+			require.ErrorIs(t, w.commitMetadata(expand.cmd), metadata.ErrIneligibleReplica)
+			w.unfenceNodes(C)
+			require.NoError(t, w.commitMetadata(expand.cmd))
+			require.Contains(t, w.partitionState().ISR, C)
 			counted(t, w, first)
 		})
 	})
@@ -374,56 +369,56 @@ func TestS47_OnlyRecordsChangeWhomLeaderCounts(t *testing.T) {
 func TestS52_LowerMinISRClearsELR(t *testing.T) {
 	lower := func(t *testing.T, w *World) {
 		t.Helper()
-		require.NoError(t, w.commit(&metadata.SetMinISR{Partition: w.id, PartitionEpoch: w.head().PartitionEpoch, MinISR: 1}))
+		require.NoError(t, w.commitMetadata(&metadata.SetMinISR{Partition: w.id, PartitionEpoch: w.partitionState().PartitionEpoch, MinISR: 1}))
 	}
 	t.Run("a member of the ISR lives", func(t *testing.T) {
-		play(t, Setup{}, func(t *testing.T, w *World) {
-			first := committed(t, w, 2)
-			w.out(C, B)
-			w.learn()
-			require.Equal(t, []int32{A}, w.head().ISR)
-			require.Equal(t, []int32{B}, w.head().ELR)
+		runScenario(t, Setup{}, func(t *testing.T, w *World) {
+			first := produceCommitted(t, w, 2)
+			w.fenceNodes(C, B)
+			w.applyMetadata()
+			require.Equal(t, []int32{A}, w.partitionState().ISR)
+			require.Equal(t, []int32{B}, w.partitionState().ELR)
 			lower(t, w)
-			require.Empty(t, w.head().ELR)
-			w.learn()
-			w.cut(A, B)
-			w.cut(A, C)
-			x := w.put(A, all)
+			require.Empty(t, w.partitionState().ELR)
+			w.applyMetadata()
+			w.disconnect(A, B)
+			w.disconnect(A, C)
+			x := w.produceOne(A, acksAll)
 			require.True(t, x.acked())
 			w.kill(A)
-			w.out(A)
-			w.in(B, C)
-			require.ErrorIs(t, w.elect(B), metadata.ErrNotEligible)
+			w.fenceNodes(A)
+			w.unfenceNodes(B, C)
+			require.ErrorIs(t, w.electFromISR(B), metadata.ErrNotEligible)
 			w.runController()
-			notLed(t, w)
-			w.join(A)
-			w.boot(A)
-			w.runQuietly()
-			require.Equal(t, namesOf(append(first, x)...), reads(t, w, A))
-			noLoss(t, w)
+			requireOffline(t, w)
+			w.reconnect(A)
+			w.startNodes(A)
+			w.runWithoutFaults()
+			require.Equal(t, recordIDsOf(append(first, x)...), consumeAll(t, w, A))
+			requireNoUnsafeElection(t, w)
 		})
 	})
 	t.Run("none of the ISR lives", func(t *testing.T) {
-		play(t, Setup{}, func(t *testing.T, w *World) {
-			committed(t, w, 2)
+		runScenario(t, Setup{}, func(t *testing.T, w *World) {
+			produceCommitted(t, w, 2)
 			w.kill(A)
-			w.out(A, B, C)
-			require.Empty(t, w.head().ISR)
-			require.ElementsMatch(t, []int32{B, C}, w.head().ELR)
+			w.fenceNodes(A, B, C)
+			require.Empty(t, w.partitionState().ISR)
+			require.ElementsMatch(t, []int32{B, C}, w.partitionState().ELR)
 			lower(t, w)
-			require.ElementsMatch(t, []int32{B, C}, w.head().ELR)
-			w.in(B)
-			require.Equal(t, B, w.head().Leader)
-			require.Empty(t, w.head().ELR)
-			w.learn()
-			w.cut(B, C)
-			x := w.put(B, all)
+			require.ElementsMatch(t, []int32{B, C}, w.partitionState().ELR)
+			w.unfenceNodes(B)
+			require.Equal(t, B, w.partitionState().Leader)
+			require.Empty(t, w.partitionState().ELR)
+			w.applyMetadata()
+			w.disconnect(B, C)
+			x := w.produceOne(B, acksAll)
 			require.True(t, x.acked())
-			w.out(B)
-			w.in(C)
-			require.ErrorIs(t, w.elect(C), metadata.ErrNotEligible)
-			require.Equal(t, metadata.NoNode, w.head().Leader)
-			noLoss(t, w)
+			w.fenceNodes(B)
+			w.unfenceNodes(C)
+			require.ErrorIs(t, w.electFromISR(C), metadata.ErrNotEligible)
+			require.Equal(t, metadata.NoNode, w.partitionState().Leader)
+			requireNoUnsafeElection(t, w)
 		})
 	})
 }

@@ -13,21 +13,21 @@ import (
 func TestS67_ReassignmentCompletesWithAReplicaDown(t *testing.T) {
 	for name, registers := range map[string]bool{"C is dead": false, "C died again after it had registered": true} {
 		t.Run(name, func(t *testing.T) {
-			byBoth(t, Setup{Nodes: 4}, func(t *testing.T, w *World) {
-				x := committed(t, w, 2)
+			forEachRuleAndDurability(t, Setup{Nodes: 4}, func(t *testing.T, w *World) {
+				x := produceCommitted(t, w, 2)
 				w.kill(C)
-				w.out(C)
+				w.fenceNodes(C)
 				if registers { // the leader still has a position of the previous process
 					w.node(C).start()
 					w.kill(C)
 				}
-				require.NoError(t, w.move(A, D, C))
-				w.runQuietly()
-				require.Equal(t, []int32{A, D, C}, w.head().Replicas)
-				require.Equal(t, []int32{A, D}, w.head().ISR)
-				x = append(x, committed(t, w, 1)...)
-				require.Equal(t, namesOf(x...), w.names(D))
-				noLoss(t, w)
+				require.NoError(t, w.reassign(A, D, C))
+				w.runWithoutFaults()
+				require.Equal(t, []int32{A, D, C}, w.partitionState().Replicas)
+				require.Equal(t, []int32{A, D}, w.partitionState().ISR)
+				x = append(x, produceCommitted(t, w, 1)...)
+				require.Equal(t, recordIDsOf(x...), w.recordIDs(D))
+				requireNoUnsafeElection(t, w)
 			})
 		})
 	}
@@ -45,77 +45,77 @@ func TestS68_ISRReassignmentWaitsForEachCondition(t *testing.T) {
 		"min.acks":            {C, 2, "3"},
 	} {
 		t.Run(name, func(t *testing.T) {
-			play(t, Setup{Nodes: 4, MinISR: c.minISR}, func(t *testing.T, w *World) {
-				require.NoError(t, w.alter(metadata.TopicConfigChange{Set: map[string]string{metadata.SettingMinAcks: c.minAcks}}))
-				committed(t, w, 2)
+			runScenario(t, Setup{Nodes: 4, MinISR: c.minISR}, func(t *testing.T, w *World) {
+				require.NoError(t, w.alterTopic(metadata.TopicConfigChange{Set: map[string]string{metadata.SettingMinAcks: c.minAcks}}))
+				produceCommitted(t, w, 2)
 				w.kill(c.down)
-				w.out(c.down)
-				require.NoError(t, w.move(A, D, C))
-				w.runQuietly()
-				require.Equal(t, []int32{A, B, C}, w.head().Replicas)
+				w.fenceNodes(c.down)
+				require.NoError(t, w.reassign(A, D, C))
+				w.runWithoutFaults()
+				require.Equal(t, []int32{A, B, C}, w.partitionState().Replicas)
 				require.Zero(t, w.Counts["command finish"], "the leader sends nothing that would be rejected")
-				w.boot(c.down)
-				w.runQuietly()
-				require.Equal(t, []int32{A, D, C}, w.head().Replicas)
+				w.startNodes(c.down)
+				w.runWithoutFaults()
+				require.Equal(t, []int32{A, D, C}, w.partitionState().Replicas)
 			})
 		})
 	}
 	t.Run("open proposal", func(t *testing.T) {
-		play(t, Setup{Nodes: 4}, func(t *testing.T, w *World) {
+		runScenario(t, Setup{Nodes: 4}, func(t *testing.T, w *World) {
 			w.kill(C)
-			w.out(C)
-			require.NoError(t, w.move(A, D, C))
-			w.learn()
-			w.sync(B, D)
+			w.fenceNodes(C)
+			require.NoError(t, w.reassign(A, D, C))
+			w.applyMetadata()
+			w.replicateTo(B, D)
 			w.deliverAll()
-			w.learn()
-			require.NotEmpty(t, w.held("finish"), "the first attempt is lost")
-			w.put(A, all)
-			w.sync(B)
-			w.pass(time.Minute)
-			require.NotEmpty(t, w.held("alter"), "D has stalled: A proposes an ISR without it")
+			w.applyMetadata()
+			require.NotEmpty(t, w.takeMessages("finish"), "the first attempt is lost")
+			w.produceOne(A, acksAll)
+			w.replicateTo(B)
+			w.advanceTime(time.Minute)
+			require.NotEmpty(t, w.takeMessages("alter"), "D has stalled: A proposes an ISR without it")
 			w.deliverAll()
-			require.Equal(t, []int32{A, B, C}, w.head().Replicas, "B is the only follower that keeps up")
+			require.Equal(t, []int32{A, B, C}, w.partitionState().Replicas, "B is the only follower that keeps up")
 		})
 	})
 }
 
 // TestS69_RedirectObeysTheConditionsForCancelling: D is the only follower in the ISR, so it must not be dropped.
 func TestS69_RedirectObeysTheConditionsForCancelling(t *testing.T) {
-	play(t, Setup{Nodes: 5}, func(t *testing.T, w *World) {
+	runScenario(t, Setup{Nodes: 5}, func(t *testing.T, w *World) {
 		w.kill(B, C, E)
-		w.out(B, C, E)
-		require.NoError(t, w.move(A, D, E))
-		w.runQuietly()
-		x := committed(t, w, 2)
-		require.ErrorIs(t, w.move(A, B, E), metadata.ErrNotEligible)
-		w.boot(B)
-		w.runQuietly()
-		require.NoError(t, w.move(A, B, E))
-		w.boot(E)
-		w.runQuietly()
-		require.Equal(t, []int32{A, B, E}, w.head().Replicas)
-		require.Equal(t, namesOf(x...), w.names(E))
+		w.fenceNodes(B, C, E)
+		require.NoError(t, w.reassign(A, D, E))
+		w.runWithoutFaults()
+		x := produceCommitted(t, w, 2)
+		require.ErrorIs(t, w.reassign(A, B, E), metadata.ErrNotEligible)
+		w.startNodes(B)
+		w.runWithoutFaults()
+		require.NoError(t, w.reassign(A, B, E))
+		w.startNodes(E)
+		w.runWithoutFaults()
+		require.Equal(t, []int32{A, B, E}, w.partitionState().Replicas)
+		require.Equal(t, recordIDsOf(x...), w.recordIDs(E))
 		require.Nil(t, w.node(D).replica())
 	})
 }
 
 // TestS70_RedirectLeavesTheJointPhase: the leader D becomes an observer again, and keeps its log.
 func TestS70_RedirectLeavesTheJointPhase(t *testing.T) {
-	play(t, moving, func(t *testing.T, w *World) {
-		x := committed(t, w, 2)
-		require.NoError(t, w.commit(joint(t, w)))
-		moveTo(t, w, D, B, C, D)
-		x = append(x, committed(t, w, 1)...)
-		late := w.held("finish")
+	runScenario(t, reassignSetup, func(t *testing.T, w *World) {
+		x := produceCommitted(t, w, 2)
+		require.NoError(t, w.commitMetadata(prepareJointPhase(t, w)))
+		moveLeaderTo(t, w, D, B, C, D)
+		x = append(x, produceCommitted(t, w, 1)...)
+		late := w.takeMessages("finish")
 		require.NotEmpty(t, late)
-		require.NoError(t, w.move(A, B, D))
-		require.ErrorIs(t, w.commit(late[len(late)-1].cmd), metadata.ErrFencedLeaderEpoch)
-		w.learn()
-		notLed(t, w)
-		require.Equal(t, namesOf(x...), w.names(D))
-		w.runQuietly()
-		require.Equal(t, []int32{A, B, D}, w.head().Replicas)
-		require.Equal(t, namesOf(x...), reads(t, w, w.head().Leader))
+		require.NoError(t, w.reassign(A, B, D))
+		require.ErrorIs(t, w.commitMetadata(late[len(late)-1].cmd), metadata.ErrFencedLeaderEpoch)
+		w.applyMetadata()
+		requireOffline(t, w)
+		require.Equal(t, recordIDsOf(x...), w.recordIDs(D))
+		w.runWithoutFaults()
+		require.Equal(t, []int32{A, B, D}, w.partitionState().Replicas)
+		require.Equal(t, recordIDsOf(x...), consumeAll(t, w, w.partitionState().Leader))
 	})
 }

@@ -18,73 +18,73 @@ func (w *World) attemptRepairs(ids ...int32) {
 		for _, id := range ids {
 			w.node(id).repair()
 		}
-		w.learn()
+		w.applyMetadata()
 	}
 }
 
 func TestS33b_DisjointDamageOnAllKilledReplicasLosesNothing(t *testing.T) {
-	byBoth(t, Setup{}, func(t *testing.T, w *World) {
-		x := committed(t, w, 4)
+	forEachRuleAndDurability(t, Setup{}, func(t *testing.T, w *World) {
+		x := produceCommitted(t, w, 4)
 		w.kill(A, B, C)
 		for i, id := range []int32{A, B, C} {
-			w.flip(id, int64(i))
+			w.flipBit(id, int64(i))
 		}
-		w.boot(A, B, C)
-		w.runQuietly()
+		w.startNodes(A, B, C)
+		w.runWithoutFaults()
 		require.Zero(t, w.Counts["damage reported"])
-		require.Equal(t, namesOf(x...), reads(t, w, w.head().Leader))
-		noLoss(t, w)
+		require.Equal(t, recordIDsOf(x...), consumeAll(t, w, w.partitionState().Leader))
+		requireNoUnsafeElection(t, w)
 	})
 }
 
 func TestS33c_SilenceIsNoProofOfLoss(t *testing.T) {
-	byRule(t, Setup{}, func(t *testing.T, w *World) {
-		x := committed(t, w, 4)
+	forEachRule(t, Setup{}, func(t *testing.T, w *World) {
+		x := produceCommitted(t, w, 4)
 		w.kill(C)
-		w.out(C)
-		w.flip(A, 1)
-		w.flip(B, 1)
+		w.fenceNodes(C)
+		w.flipBit(A, 1)
+		w.flipBit(B, 1)
 		w.scrub(A)
 		for range 30 {
 			w.attemptRepairs(A, B)
 		}
-		require.Equal(t, partition.RepairAwaitsReplicas, w.node(A).m.DamagedRanges(w.log(A))[0].Blocker)
-		w.boot(C)
-		w.runQuietly()
-		require.Equal(t, namesOf(x...), reads(t, w, w.head().Leader))
+		require.Equal(t, partition.RepairAwaitsReplicas, w.node(A).replicas.DamagedRanges(w.log(A))[0].Blocker)
+		w.startNodes(C)
+		w.runWithoutFaults()
+		require.Equal(t, recordIDsOf(x...), consumeAll(t, w, w.partitionState().Leader))
 	})
 }
 
 func TestS33d_GivesUpOnlyWhatNoReplicaHas(t *testing.T) {
-	byRule(t, Setup{}, func(t *testing.T, w *World) {
-		x := committed(t, w, 4)
-		w.flip(A, 2)
+	forEachRule(t, Setup{}, func(t *testing.T, w *World) {
+		x := produceCommitted(t, w, 4)
+		w.flipBit(A, 2)
 		for _, id := range []int32{A, B, C} {
-			w.flip(id, 1)
+			w.flipBit(id, 1)
 		}
 		w.scrub(A)
 		w.attemptRepairs(A, B, C)
-		w.runQuietly()
-		require.Equal(t, []metadata.LostRange{{From: 1, End: 2}}, w.head().Lost)
-		want := slices.Delete(namesOf(x...), 1, 2)
+		w.runWithoutFaults()
+		require.Equal(t, []metadata.LostRange{{From: 1, End: 2}}, w.partitionState().Lost)
+		want := slices.Delete(recordIDsOf(x...), 1, 2)
 		for _, id := range []int32{A, B, C} {
-			require.Equal(t, want, w.names(id))
+			require.Equal(t, want, w.recordIDs(id))
 		}
 	})
 }
 
 func TestS33e_DamagedBatchDoesNotCountTowardsACommit(t *testing.T) {
 	for _, damaged := range []int32{A, B} {
-		play(t, Setup{Rule: metadata.RuleQuorum}, func(t *testing.T, w *World) {
-			committed(t, w, 2)
-			x := w.put(A, partition.AcksAll)
-			w.round(B)
-			w.flip(damaged, 2)
+		runScenario(t, Setup{Rule: metadata.RuleQuorum}, func(t *testing.T, w *World) {
+			produceCommitted(t, w, 2)
+			x := w.produceOne(A, partition.AcksAll)
+			w.fetchOnce(B)
+			w.flipBit(damaged, 2)
 			w.scrub(damaged)
-			w.sync(B)
+			w.replicateTo(B)
 			require.False(t, x.done, "node %d is damaged", damaged)
 			w.attemptRepairs(damaged)
-			w.sync(B)
+			w.replicateTo(B)
 			require.True(t, x.acked())
 		})
 	}
@@ -92,82 +92,82 @@ func TestS33e_DamagedBatchDoesNotCountTowardsACommit(t *testing.T) {
 
 // TestS33f_BatchThatWasGivenUpIsNotAcknowledged: the empty batch in its place does commit.
 func TestS33f_BatchThatWasGivenUpIsNotAcknowledged(t *testing.T) {
-	byRule(t, Setup{}, func(t *testing.T, w *World) {
-		committed(t, w, 2)
-		x := w.put(A, partition.AcksAll)
-		w.round(B)
-		w.flip(B, 2)
-		w.flip(A, 2)
+	forEachRule(t, Setup{}, func(t *testing.T, w *World) {
+		produceCommitted(t, w, 2)
+		x := w.produceOne(A, partition.AcksAll)
+		w.fetchOnce(B)
+		w.flipBit(B, 2)
+		w.flipBit(A, 2)
 		w.scrub(A)
 		w.attemptRepairs(A, B, C)
-		w.runQuietly()
-		require.Len(t, w.head().Lost, 1)
-		require.EqualValues(t, 3, w.hw(A))
-		require.True(t, x.refused())
+		w.runWithoutFaults()
+		require.Len(t, w.partitionState().Lost, 1)
+		require.EqualValues(t, 3, w.highWatermark(A))
+		require.True(t, x.rejected())
 	})
 }
 
 func TestS33g_LeaderWithTheOnlyCopyOfAnUncommittedBatchStepsDown(t *testing.T) {
-	byRule(t, Setup{}, func(t *testing.T, w *World) {
-		x := committed(t, w, 2)
-		uncommitted := w.put(A, partition.AcksAll)
-		w.flip(A, 2)
+	forEachRule(t, Setup{}, func(t *testing.T, w *World) {
+		x := produceCommitted(t, w, 2)
+		uncommitted := w.produceOne(A, partition.AcksAll)
+		w.flipBit(A, 2)
 		w.scrub(A)
 		w.attemptRepairs(A, B, C)
-		w.runQuietly()
-		require.True(t, uncommitted.refused())
-		require.Empty(t, w.head().Lost)
-		require.Equal(t, namesOf(x...), w.names(A))
-		noLoss(t, w)
+		w.runWithoutFaults()
+		require.True(t, uncommitted.rejected())
+		require.Empty(t, w.partitionState().Lost)
+		require.Equal(t, recordIDsOf(x...), w.recordIDs(A))
+		requireNoUnsafeElection(t, w)
 	})
 }
 
 func TestS33h_TruncationIntoARangeKeepsCommittedOffsets(t *testing.T) {
-	play(t, Setup{KeepLeaders: true}, func(t *testing.T, w *World) {
-		x := committed(t, w, 2)
-		w.write(A, 2)
-		w.flip(A, 2)
-		w.flip(A, 1)
-		w.out(A)
-		w.in(A)
-		w.learn()
-		w.sync(A)
-		require.EqualValues(t, 2, w.end(A))
-		w.runQuietly()
-		require.Equal(t, namesOf(x...), w.names(A))
+	runScenario(t, Setup{KeepLeaders: true}, func(t *testing.T, w *World) {
+		x := produceCommitted(t, w, 2)
+		w.produceAcksAll(A, 2)
+		w.flipBit(A, 2)
+		w.flipBit(A, 1)
+		w.fenceNodes(A)
+		w.unfenceNodes(A)
+		w.applyMetadata()
+		w.replicateTo(A)
+		require.EqualValues(t, 2, w.logEnd(A))
+		w.runWithoutFaults()
+		require.Equal(t, recordIDsOf(x...), w.recordIDs(A))
 	})
 }
 
 // TestS33i_ValueFromALessCleanedReplicaDoesNotOutliveItsTombstone: the repair brings it back below A's cleaned offset.
 func TestS33i_ValueFromALessCleanedReplicaDoesNotOutliveItsTombstone(t *testing.T) {
-	compacted(t, func(t *testing.T, w *World) {
-		w.set(A, keyA)
-		w.deletes(A, keyA)
-		w.sync(B, C)
+	runCompacted(t, func(t *testing.T, w *World) {
+		w.produceValue(A, keyA)
+		w.produceTombstone(A, keyA)
+		w.replicateTo(B, C)
 		w.roll()
-		w.cleans(A)
-		w.flip(A, 0)
+		w.compactNodes(A)
+		w.flipBit(A, 0)
 		w.node(A).scrub()
 		w.attemptRepairs(A)
-		w.forgets()
+		w.compactAwayTombstones()
 		require.Positive(t, w.log(A).Compacted().Gone)
 		require.Zero(t, w.value(A, keyA))
 	})
 }
 
 func TestS33j_RepairWaitsForTheValuesThatReplaceTheDamagedOne(t *testing.T) {
-	compacted(t, func(t *testing.T, w *World) {
-		w.set(A, keyA)
-		w.set(A, keyB)
-		w.sync(B, C)
+	runCompacted(t, func(t *testing.T, w *World) {
+		w.produceValue(A, keyA)
+		w.produceValue(A, keyB)
+		w.replicateTo(B, C)
 		w.kill(C)
-		w.out(C)
-		w.set(A, keyA)
-		w.sync(B)
+		w.fenceNodes(C)
+		w.produceValue(A, keyA)
+		w.replicateTo(B)
 		w.roll()
-		w.cleans(A, B)
-		w.boot(C)
-		w.flip(C, 0)
+		w.compactNodes(A, B)
+		w.startNodes(C)
+		w.flipBit(C, 0)
 		w.node(C).scrub()
 		w.node(C).repair()
 		require.Len(t, w.log(C).DamagedRanges(), 1, "with the empty batch of A or B, its log would lack the key")

@@ -11,112 +11,108 @@ import (
 	"cordwood/logstore/vfs"
 )
 
-// TestS43_RejectsOldCopyOfDisk
 func TestS43_RejectsOldCopyOfDisk(t *testing.T) {
-	play(t, quorum, func(t *testing.T, w *World) {
-		committed(t, w, 1)
+	runScenario(t, quorumSetup, func(t *testing.T, w *World) {
+		produceCommitted(t, w, 1)
 		snapshot := w.node(B).disk.Crash(vfs.CrashKeep, 1)
 		w.kill(B)
-		w.boot(B)
+		w.startNodes(B)
 		require.True(t, w.trusted(B))
-		x := committed(t, w, 2)
+		x := produceCommitted(t, w, 2)
 		w.kill(B)
 		w.node(B).disk = snapshot
-		w.boot(B)
+		w.startNodes(B)
 		require.Equal(t, metadata.RestartLossyMedia, w.image().Broker(B).Class)
 		require.False(t, w.trusted(B))
-		w.runQuietly()
+		w.runWithoutFaults()
 		require.True(t, w.trusted(B))
-		require.Subset(t, w.names(B), namesOf(x...))
+		require.Subset(t, w.recordIDs(B), recordIDsOf(x...))
 	})
 }
 
-// TestS43_DoesNotTrustCopyOfTheSameProcess: nothing in the copy tells it from the disk that the process has just left, but that its files
-// are others.
+// TestS43_DoesNotTrustCopyOfTheSameProcess: the copy differs from the disk that the process has just left only in the
+// identity of its files.
 func TestS43_DoesNotTrustCopyOfTheSameProcess(t *testing.T) {
-	play(t, quorum, func(t *testing.T, w *World) {
-		committed(t, w, 1)
+	runScenario(t, quorumSetup, func(t *testing.T, w *World) {
+		produceCommitted(t, w, 1)
 		w.node(B).copyDisk()
-		x := committed(t, w, 2)
+		x := produceCommitted(t, w, 2)
 		w.node(B).restoreDisk()
-		w.boot(B)
+		w.startNodes(B)
 		require.Equal(t, metadata.RestartLossyMedia, w.image().Broker(B).Class)
 		require.False(t, w.trusted(B))
-		w.runQuietly()
+		w.runWithoutFaults()
 		require.True(t, w.trusted(B))
-		require.Subset(t, w.names(B), namesOf(x...))
+		require.Subset(t, w.recordIDs(B), recordIDsOf(x...))
 	})
 }
 
-// TestS44_ProcessRestartLosesNothing
 func TestS44_ProcessRestartLosesNothing(t *testing.T) {
-	play(t, quorum, func(t *testing.T, w *World) {
-		x := w.put(A, all)
-		w.sync(B)
+	runScenario(t, quorumSetup, func(t *testing.T, w *World) {
+		x := w.produceOne(A, acksAll)
+		w.replicateTo(B)
 		require.True(t, x.acked())
 		w.kill(A, B)
-		w.boot(A, B)
+		w.startNodes(A, B)
 		require.True(t, w.trusted(A))
 		require.True(t, w.trusted(B))
 		w.runController()
-		require.Contains(t, []int32{A, B}, w.head().Leader)
-		w.runQuietly()
-		require.Equal(t, namesOf(x), reads(t, w, w.head().Leader))
-		noLoss(t, w)
+		require.Contains(t, []int32{A, B}, w.partitionState().Leader)
+		w.runWithoutFaults()
+		require.Equal(t, recordIDsOf(x), consumeAll(t, w, w.partitionState().Leader))
+		requireNoUnsafeElection(t, w)
 	})
 }
 
-// TestS54_LastLeaderLeadsAgainOnItsOwnReport
 func TestS54_LastLeaderLeadsAgainOnItsOwnReport(t *testing.T) {
 	t.Run("fenced by mistake, again and again", func(t *testing.T) {
-		play(t, quorum, func(t *testing.T, w *World) {
-			x := committed(t, w, 3)
-			w.power(B, C)
-			w.boot(B, C)
+		runScenario(t, quorumSetup, func(t *testing.T, w *World) {
+			x := produceCommitted(t, w, 3)
+			w.cutPower(B, C)
+			w.startNodes(B, C)
 			for range 10 {
-				w.out(A)
-				w.learn()
-				require.Equal(t, metadata.Offline, w.image().Safety(w.head()))
-				w.in(A)
+				w.fenceNodes(A)
+				w.applyMetadata()
+				require.Equal(t, metadata.Offline, w.image().Safety(w.partitionState()))
+				w.unfenceNodes(A)
 				w.runController()
-				for waited := 0; w.head().Leader == metadata.NoNode; waited++ {
+				for waited := 0; w.partitionState().Leader == metadata.NoNode; waited++ {
 					require.Less(t, waited, 5, "elections wait longer and longer, but never more than five seconds")
-					w.pass(time.Second)
+					w.advanceTime(time.Second)
 					w.runController()
 				}
-				require.Equal(t, A, w.head().Leader)
+				require.Equal(t, A, w.partitionState().Leader)
 				require.False(t, w.trusted(B))
 			}
-			w.runQuietly()
+			w.runWithoutFaults()
 			require.True(t, w.trusted(B))
-			require.Equal(t, namesOf(x...), reads(t, w, A))
-			noLoss(t, w)
+			require.Equal(t, recordIDsOf(x...), consumeAll(t, w, A))
+			requireNoUnsafeElection(t, w)
 		})
 	})
 	t.Run("fenced after its report", func(t *testing.T) {
-		play(t, quorum, func(t *testing.T, w *World) {
-			x := committed(t, w, 3)
+		runScenario(t, quorumSetup, func(t *testing.T, w *World) {
+			x := produceCommitted(t, w, 3)
 			w.kill(A)
-			w.out(A)
-			w.learn()
-			ballot := w.ballot(B, B, C)
-			w.out(B)
-			require.ErrorIs(t, w.commit(ballot), metadata.ErrNotEligible)
+			w.fenceNodes(A)
+			w.applyMetadata()
+			ballot := w.quorumElectionCommand(B, B, C)
+			w.fenceNodes(B)
+			require.ErrorIs(t, w.commitMetadata(ballot), metadata.ErrNotEligible)
 			w.kill(B)
-			w.boot(A)
-			w.runQuietly()
-			require.Contains(t, []int32{A, C}, w.head().Leader)
-			require.Equal(t, namesOf(x...), reads(t, w, w.head().Leader))
-			noLoss(t, w)
+			w.startNodes(A)
+			w.runWithoutFaults()
+			require.Contains(t, []int32{A, C}, w.partitionState().Leader)
+			require.Equal(t, recordIDsOf(x...), consumeAll(t, w, w.partitionState().Leader))
+			requireNoUnsafeElection(t, w)
 		})
 	})
 }
 
-// TestS55_CrashDuringRegistrationIsRemembered
 func TestS55_CrashDuringRegistrationIsRemembered(t *testing.T) {
 	t.Run("killed between registration and note", func(t *testing.T) {
-		byBoth(t, Setup{}, func(t *testing.T, w *World) {
-			x := committed(t, w, 3)
+		forEachRuleAndDurability(t, Setup{}, func(t *testing.T, w *World) {
+			x := produceCommitted(t, w, 3)
 			w.kill(A, B, C)
 			for range 5 {
 				for _, id := range w.ids() {
@@ -126,21 +122,21 @@ func TestS55_CrashDuringRegistrationIsRemembered(t *testing.T) {
 					n.disk = n.disk.Crash(vfs.CrashKeep, 1)
 				}
 			}
-			w.boot(A, B, C)
+			w.startNodes(A, B, C)
 			for _, id := range w.ids() {
 				require.Equal(t, metadata.RestartProcessCrash, w.image().Broker(id).Class)
 			}
-			w.runQuietly()
-			require.Equal(t, namesOf(x...), reads(t, w, w.head().Leader))
-			noLoss(t, w)
+			w.runWithoutFaults()
+			require.Equal(t, recordIDsOf(x...), consumeAll(t, w, w.partitionState().Leader))
+			requireNoUnsafeElection(t, w)
 		})
 	})
 	t.Run("two processes on one directory", func(t *testing.T) {
-		play(t, Setup{}, func(t *testing.T, w *World) {
-			committed(t, w, 1)
+		runScenario(t, Setup{}, func(t *testing.T, w *World) {
+			produceCommitted(t, w, 1)
 			_, err := logstore.OpenDir(w.node(A).fault, "/data", logstore.DirOptions{NodeID: A, BootID: "boot", Now: w.clock})
 			require.ErrorIs(t, err, vfs.ErrLocked)
-			committed(t, w, 1)
+			produceCommitted(t, w, 1)
 		})
 	})
 }

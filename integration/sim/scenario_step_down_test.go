@@ -46,11 +46,12 @@ func (v *voters) run(d time.Duration) {
 		for _, n := range w.nodes {
 			arrives := n.up() && (n.id == v.controller || v.connects(n.id, v.controller))
 			if arrives && step%5 == n.id%5 {
-				v.sessions.Heartbeat(n.id, n.be, 1, w.now)
+				v.sessions.Heartbeat(n.id, n.brokerEpoch, 1, w.now)
 				w.unfence(n)
 			}
 			if n.id != v.controller {
-				peers = append(peers, control.RaftPeer{ID: n.id, Voter: true, Following: n.up(), Reachable: n.up() && v.connects(v.controller, n.id)})
+				peers = append(peers,
+					control.RaftPeer{ID: n.id, Voter: true, Following: n.up(), Reachable: n.up() && v.connects(v.controller, n.id)})
 			}
 		}
 		v.sessions.Sync(w.image(), w.now)
@@ -89,7 +90,7 @@ func TestS158_ControllerWithBlockedPortStepsDown(t *testing.T) {
 		"nor are dead voters":           {5, []int32{D, E}, blocked(), A, []int32{D, E}},
 	} {
 		t.Run(name, func(t *testing.T) {
-			play(t, Setup{Nodes: c.nodes, Rule: metadata.RuleQuorum}, func(t *testing.T, w *World) {
+			runScenario(t, Setup{Nodes: c.nodes, Rule: metadata.RuleQuorum}, func(t *testing.T, w *World) {
 				v := newVoters(w)
 				w.kill(c.dead...)
 				v.connects = c.connects
@@ -107,7 +108,7 @@ func TestS158_ControllerWithBlockedPortStepsDown(t *testing.T) {
 }
 
 func TestS159_FaultOnEveryNodeNeitherCirculatesControlNorSuspendsFencing(t *testing.T) {
-	play(t, Setup{Rule: metadata.RuleQuorum}, func(t *testing.T, w *World) {
+	runScenario(t, Setup{Rule: metadata.RuleQuorum}, func(t *testing.T, w *World) {
 		v := newVoters(w)
 		v.connects = blocked(A, B, C)
 		v.run(17 * time.Second)

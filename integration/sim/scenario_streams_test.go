@@ -13,27 +13,27 @@ import (
 // streamTo makes followers of A distant, and returns when each has a stream with nothing in flight.
 func streamTo(t *testing.T, w *World, ids ...int32) {
 	t.Helper()
-	committed(t, w, 1)
+	produceCommitted(t, w, 1)
 	for _, id := range ids {
-		require.Greater(t, w.node(id).m.SetRoundTrip(A, 4*time.Millisecond), 8)
+		require.Greater(t, w.node(id).replicas.SetRoundTrip(A, 4*time.Millisecond), 8)
 	}
-	committed(t, w, 1)
+	produceCommitted(t, w, 1)
 }
 
-// answered returns a follower's next fetch, whose response is on its way.
-func answered(t *testing.T, w *World, id int32) *fetch {
+// servedFetch returns a follower's next fetch, whose response is on its way.
+func servedFetch(t *testing.T, w *World, id int32) *fetch {
 	t.Helper()
 	f := w.nextFetch(id)
 	require.True(t, w.serveFetch(f))
 	return f
 }
 
-// streamed writes batches to A, and returns them with one response for each on its way to a follower.
-func streamed(t *testing.T, w *World, id int32, batches int) (written []*sent, responses []*fetch) {
+// produceStreamed writes batches to A, and returns them with one response for each on its way to a follower.
+func produceStreamed(t *testing.T, w *World, id int32, batches int) (written []*produceCall, responses []*fetch) {
 	t.Helper()
 	for range batches {
-		written = append(written, w.put(A, all))
-		f := answered(t, w, id)
+		written = append(written, w.produceOne(A, acksAll))
+		f := servedFetch(t, w, id)
 		require.NotEmpty(t, f.resp.Topics[0].Partitions[0].RecordBatches, "the leader does not wait for a new position")
 		responses = append(responses, f)
 	}
@@ -43,28 +43,28 @@ func streamed(t *testing.T, w *World, id int32, batches int) (written []*sent, r
 // deliverToFullDisk delivers a response that the follower cannot append, and lets its backoff pass.
 func deliverToFullDisk(t *testing.T, w *World, f *fetch) {
 	t.Helper()
-	before := w.end(f.from.id)
+	before := w.logEnd(f.from.id)
 	f.from.disk.SetCapacity(1)
 	w.deliverResponse(f)
-	require.Equal(t, before, w.end(f.from.id))
+	require.Equal(t, before, w.logEnd(f.from.id))
 	f.from.disk.SetCapacity(0)
-	w.pass(2 * time.Second)
+	w.advanceTime(2 * time.Second)
 	f.from.dir.Tick(w.now)
 }
 
 func TestS170_RecordsInFlightDoNotCommit(t *testing.T) {
-	byDurability(t, Setup{Replicas: 2, KeepLeaders: true}, func(t *testing.T, w *World) {
+	forEachDurability(t, Setup{Replicas: 2, KeepLeaders: true}, func(t *testing.T, w *World) {
 		streamTo(t, w, B)
-		written, responses := streamed(t, w, B, 3)
-		w.flushes(A)
+		written, responses := produceStreamed(t, w, B, 3)
+		w.flushNodes(A)
 		var later []*fetch
 		for i, f := range responses {
 			require.False(t, written[i].acked())
 			w.deliverResponse(f)
 			w.node(B).replica().Flush()
-			later = append(later, answered(t, w, B))
+			later = append(later, servedFetch(t, w, B))
 			require.True(t, written[i].acked(), "one round trip after it was sent")
-			require.Equal(t, w.end(B), w.hw(A))
+			require.Equal(t, w.logEnd(B), w.highWatermark(A))
 		}
 		for _, f := range later {
 			w.deliverResponse(f)
@@ -73,29 +73,29 @@ func TestS170_RecordsInFlightDoNotCommit(t *testing.T) {
 }
 
 func TestS171_ReportOvertakenByDeleteRecordsResetsNothing(t *testing.T) {
-	play(t, Setup{Rule: metadata.RuleQuorum, KeepLeaders: true}, func(t *testing.T, w *World) {
+	runScenario(t, Setup{Rule: metadata.RuleQuorum, KeepLeaders: true}, func(t *testing.T, w *World) {
 		streamTo(t, w, C)
-		_, responses := streamed(t, w, C, 3)
-		w.sync(B)
+		_, responses := produceStreamed(t, w, C, 3)
+		w.replicateTo(B)
 		w.deliverResponse(responses[0])
 		report := w.nextFetch(C)
 		w.deliverResponse(responses[1])
-		start := w.end(C)
+		start := w.logEnd(C)
 		require.NoError(t, w.node(A).replica().RaiseStart(start))
 		require.True(t, w.serveFetch(report))
 		w.deliverResponse(responses[2])
 		w.deliverResponse(report)
-		require.Equal(t, w.end(A), w.end(C))
+		require.Equal(t, w.logEnd(A), w.logEnd(C))
 		require.Equal(t, start, w.log(C).StartOffset())
 	})
 }
 
 func TestS172_FailedAppendStartsANewStream(t *testing.T) {
-	play(t, Setup{Replicas: 2, KeepLeaders: true}, func(t *testing.T, w *World) {
+	runScenario(t, Setup{Replicas: 2, KeepLeaders: true}, func(t *testing.T, w *World) {
 		streamTo(t, w, B)
-		written, responses := streamed(t, w, B, 1)
+		written, responses := produceStreamed(t, w, B, 1)
 		deliverToFullDisk(t, w, responses[0])
-		w.sync(B)
+		w.replicateTo(B)
 		require.True(t, written[0].acked())
 	})
 }
@@ -103,60 +103,61 @@ func TestS172_FailedAppendStartsANewStream(t *testing.T) {
 // TestS173_NewStreamDoesNotWaitForOlderRequests: the rest of the old stream is dropped, and the new one begins in the response to a
 // request that is older than its position.
 func TestS173_NewStreamDoesNotWaitForOlderRequests(t *testing.T) {
-	play(t, Setup{Replicas: 2, KeepLeaders: true}, func(t *testing.T, w *World) {
+	runScenario(t, Setup{Replicas: 2, KeepLeaders: true}, func(t *testing.T, w *World) {
 		streamTo(t, w, B)
-		_, responses := streamed(t, w, B, 2)
+		_, responses := produceStreamed(t, w, B, 2)
 		older := w.nextFetch(B)
-		w.hold(older, false)
+		w.receiveFetch(older, false)
 		deliverToFullDisk(t, w, responses[0])
-		end := w.end(B)
+		end := w.logEnd(B)
 		restart := w.nextFetch(B)
-		w.hold(restart, false)
+		w.receiveFetch(restart, false)
 		w.deliverResponse(responses[1])
-		require.Equal(t, end, w.end(B))
+		require.Equal(t, end, w.logEnd(B))
 		require.True(t, w.serveFetch(older))
 		w.deliverResponse(older)
 		require.True(t, w.serveFetch(restart))
 		require.Empty(t, restart.resp.Topics)
-		require.Equal(t, w.end(A), w.end(B))
+		require.Equal(t, w.logEnd(A), w.logEnd(B))
 	})
 }
 
 // TestS174_EntryAfterAGapIsDroppedWhole: no connection reorders responses, but the follower does not rely on that.
 func TestS174_EntryAfterAGapIsDroppedWhole(t *testing.T) {
-	play(t, Setup{Rule: metadata.RuleQuorum, KeepLeaders: true}, func(t *testing.T, w *World) {
+	runScenario(t, Setup{Rule: metadata.RuleQuorum, KeepLeaders: true}, func(t *testing.T, w *World) {
 		streamTo(t, w, C)
-		end := w.end(C)
-		_, responses := streamed(t, w, C, 2)
-		require.NoError(t, w.node(C).m.Take(responses[1].x, responses[1].resp))
-		require.Equal(t, end, w.end(C))
-		w.sync(C)
-		require.Equal(t, w.end(A), w.end(C))
+		end := w.logEnd(C)
+		_, responses := produceStreamed(t, w, C, 2)
+		require.NoError(t, w.node(C).replicas.Take(responses[1].step, responses[1].resp))
+		require.Equal(t, end, w.logEnd(C))
+		w.replicateTo(C)
+		require.Equal(t, w.logEnd(A), w.logEnd(C))
 	})
 }
 
-// TestS175_StreamToAnOldDiskStartsOver is S61 for a follower whose first accepted position starts a stream.
+// TestS175_StreamToAnOldDiskStartsOver: a follower with an old disk must not bring a deleted key back, even if its first accepted position
+// starts a stream.
 func TestS175_StreamToAnOldDiskStartsOver(t *testing.T) {
-	compacted(t, func(t *testing.T, w *World) {
-		w.set(A, keyA)
-		w.sync(B, C)
+	runCompacted(t, func(t *testing.T, w *World) {
+		w.produceValue(A, keyA)
+		w.replicateTo(B, C)
 		w.node(C).replica().Flush()
 		w.node(C).copyDisk()
 		w.kill(C)
-		w.boot(C)
-		w.deletes(A, keyA)
-		w.sync(B, C)
+		w.startNodes(C)
+		w.produceTombstone(A, keyA)
+		w.replicateTo(B, C)
 		w.roll()
-		w.forgets()
+		w.compactAwayTombstones()
 		w.node(C).restoreDisk()
-		w.boot(C)
-		opening := answered(t, w, C)
+		w.startNodes(C)
+		opening := servedFetch(t, w, C)
 		opening.resp.Topics[0].Partitions[0].ErrorCode = -1
 		w.deliverResponse(opening)
-		require.Greater(t, w.node(C).m.SetRoundTrip(A, 4*time.Millisecond), 8)
-		w.pass(time.Second)
-		w.sync(C)
-		require.Equal(t, w.end(A), w.end(C))
+		require.Greater(t, w.node(C).replicas.SetRoundTrip(A, 4*time.Millisecond), 8)
+		w.advanceTime(time.Second)
+		w.replicateTo(C)
+		require.Equal(t, w.logEnd(A), w.logEnd(C))
 		require.Zero(t, w.value(C, keyA))
 	})
 }
@@ -170,14 +171,14 @@ type steadyLoad struct {
 func (s *steadyLoad) run(t *testing.T, w *World, limit time.Duration, done func() bool) bool {
 	t.Helper()
 	const step, delay = 100 * time.Millisecond, 2
-	w.round(C) // opens its session
-	defer w.closeConnection(w.node(C), w.node(C).be, w.node(A))
-	w.node(C).m.SetRoundTrip(A, 2*delay*step)
+	w.fetchOnce(C) // opens its session
+	defer w.closeConnection(w.node(C), w.node(C).brokerEpoch, w.node(A))
+	w.node(C).replicas.SetRoundTrip(A, 2*delay*step)
 	for range limit / step {
-		w.pass(step)
-		w.put(A, all)
-		w.round(B)
-		w.round(B)
+		w.advanceTime(step)
+		w.produceOne(A, acksAll)
+		w.fetchOnce(B)
+		w.fetchOnce(B)
 		if len(s.responses) == delay {
 			w.deliverResponse(s.responses[0])
 			s.responses = s.responses[1:]
@@ -188,7 +189,7 @@ func (s *steadyLoad) run(t *testing.T, w *World, limit time.Duration, done func(
 		}
 		s.requests = append(s.requests, w.nextFetch(C))
 		w.deliverAll()
-		w.learn()
+		w.applyMetadata()
 		if done() {
 			return true
 		}
@@ -197,9 +198,9 @@ func (s *steadyLoad) run(t *testing.T, w *World, limit time.Duration, done func(
 }
 
 func TestS176_DistantFollowerStaysInSyncUnderSteadyLoad(t *testing.T) {
-	byRule(t, Setup{KeepLeaders: true}, func(t *testing.T, w *World) {
-		committed(t, w, 1)
-		left := new(steadyLoad).run(t, w, 25*time.Second, func() bool { return len(w.head().ISR) < 3 })
+	forEachRule(t, Setup{KeepLeaders: true}, func(t *testing.T, w *World) {
+		produceCommitted(t, w, 1)
+		left := new(steadyLoad).run(t, w, 25*time.Second, func() bool { return len(w.partitionState().ISR) < 3 })
 		require.False(t, left)
 	})
 }
@@ -207,39 +208,39 @@ func TestS176_DistantFollowerStaysInSyncUnderSteadyLoad(t *testing.T) {
 // restartBehind restarts C outside the ISR.
 func restartBehind(t *testing.T, w *World) {
 	t.Helper()
-	committed(t, w, 1)
+	produceCommitted(t, w, 1)
 	w.kill(C)
-	w.out(C)
-	w.learn()
-	w.put(A, all)
-	w.sync(B)
-	w.boot(C)
-	w.learn()
-	require.NotContains(t, w.head().ISR, C)
+	w.fenceNodes(C)
+	w.applyMetadata()
+	w.produceOne(A, acksAll)
+	w.replicateTo(B)
+	w.startNodes(C)
+	w.applyMetadata()
+	require.NotContains(t, w.partitionState().ISR, C)
 }
 
 func TestS177_DistantFollowerJoinsUnderSteadyLoad(t *testing.T) {
-	byRule(t, Setup{KeepLeaders: true}, func(t *testing.T, w *World) {
+	forEachRule(t, Setup{KeepLeaders: true}, func(t *testing.T, w *World) {
 		restartBehind(t, w)
 		paused := false
 		joined := new(steadyLoad).run(t, w, 5*time.Second, func() bool {
-			paused = paused || w.hw(A) < w.end(A)
-			return slices.Contains(w.head().ISR, C)
+			paused = paused || w.highWatermark(A) < w.logEnd(A)
+			return slices.Contains(w.partitionState().ISR, C)
 		})
 		require.True(t, joined)
-		require.Equal(t, w.head().Rule == metadata.RuleISR, paused, "only the isr rule waits for it")
+		require.Equal(t, w.partitionState().Rule == metadata.RuleISR, paused, "only the isr rule waits for it")
 		require.True(t, w.trusted(C))
 	})
 }
 
 func TestS178_CommitsResumeIfAnAwaitedFollowerFails(t *testing.T) {
-	play(t, Setup{KeepLeaders: true}, func(t *testing.T, w *World) {
+	runScenario(t, Setup{KeepLeaders: true}, func(t *testing.T, w *World) {
 		restartBehind(t, w)
-		require.True(t, new(steadyLoad).run(t, w, 5*time.Second, func() bool { return w.hw(A) < w.end(A) }))
+		require.True(t, new(steadyLoad).run(t, w, 5*time.Second, func() bool { return w.highWatermark(A) < w.logEnd(A) }))
 		w.kill(C)
-		w.pass(time.Second)
-		require.Less(t, w.hw(A), w.end(A))
-		w.pass(1100 * time.Millisecond)
-		require.Equal(t, w.end(A), w.hw(A))
+		w.advanceTime(time.Second)
+		require.Less(t, w.highWatermark(A), w.logEnd(A))
+		w.advanceTime(1100 * time.Millisecond)
+		require.Equal(t, w.logEnd(A), w.highWatermark(A))
 	})
 }

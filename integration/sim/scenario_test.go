@@ -10,7 +10,7 @@ import (
 	"cordwood/fsm/partition"
 )
 
-// The scenarios of the protocol, one test each, by their numbers. Nodes are A to E.
+// The scenarios of the protocol, one test each. Nodes are A to E.
 const (
 	A int32 = 1 + iota
 	B
@@ -19,8 +19,8 @@ const (
 	E
 )
 
-// play runs a scenario in its own world. Then all faults stop, and the cluster must become complete again.
-func play(t *testing.T, s Setup, scenario func(t *testing.T, w *World)) {
+// runScenario runs a scenario in its own world. Then all faults stop, and the cluster must become complete again.
+func runScenario(t *testing.T, s Setup, scenario func(t *testing.T, w *World)) {
 	t.Helper()
 	var w *World
 	defer reportFault(t, &w)
@@ -45,99 +45,99 @@ func reportFault(t *testing.T, w **World) {
 	}
 }
 
-// byRule runs a scenario under both rules, byDurability under both durabilities.
-func byRule(t *testing.T, s Setup, scenario func(t *testing.T, w *World)) {
+// forEachRule runs a scenario under both rules, forEachDurability under both durabilities.
+func forEachRule(t *testing.T, s Setup, scenario func(t *testing.T, w *World)) {
 	for _, r := range []metadata.CommitRule{metadata.RuleISR, metadata.RuleQuorum} {
 		t.Run(string(r), func(t *testing.T) {
 			s.Rule = r
-			play(t, s, scenario)
+			runScenario(t, s, scenario)
 		})
 	}
 }
 
-func byDurability(t *testing.T, s Setup, scenario func(t *testing.T, w *World)) {
+func forEachDurability(t *testing.T, s Setup, scenario func(t *testing.T, w *World)) {
 	for _, d := range []metadata.Durability{metadata.DurabilityMemory, metadata.DurabilityDisk} {
 		t.Run(string(d), func(t *testing.T) {
 			s.Durability = d
-			play(t, s, scenario)
+			runScenario(t, s, scenario)
 		})
 	}
 }
 
-// byBoth runs a scenario under each rule with each durability. The expectations are the same.
-func byBoth(t *testing.T, s Setup, scenario func(t *testing.T, w *World)) {
+// forEachRuleAndDurability runs a scenario under each rule with each durability. The expectations are the same.
+func forEachRuleAndDurability(t *testing.T, s Setup, scenario func(t *testing.T, w *World)) {
 	for _, r := range []metadata.CommitRule{metadata.RuleISR, metadata.RuleQuorum} {
 		t.Run(string(r), func(t *testing.T) {
 			s.Rule = r
-			byDurability(t, s, scenario)
+			forEachDurability(t, s, scenario)
 		})
 	}
 }
 
-// committed writes batches to the leader and waits until all replicas have them.
-func committed(t *testing.T, w *World, batches int) (all []*sent) {
+// produceCommitted writes batches to the leader and waits until all replicas have them.
+func produceCommitted(t *testing.T, w *World, batches int) (all []*produceCall) {
 	t.Helper()
-	all = w.write(w.head().Leader, batches)
+	all = w.produceAcksAll(w.partitionState().Leader, batches)
 	followers := w.running()
-	w.sync(followers...)
+	w.replicateTo(followers...)
 	for _, s := range all {
 		require.True(t, s.acked())
 	}
 	return all
 }
 
-func namesOf(all ...*sent) (names []int) {
+func recordIDsOf(all ...*produceCall) (recordIDs []int) {
 	for _, s := range all {
-		names = append(names, s.names...)
+		recordIDs = append(recordIDs, s.recordIDs...)
 	}
-	return names
+	return recordIDs
 }
 
-// reads returns what a consumer reads at a node.
-func reads(t *testing.T, w *World, id int32) []int {
+// consumeAll returns what a consumer reads at a node.
+func consumeAll(t *testing.T, w *World, id int32) []int {
 	t.Helper()
-	names, err := w.consume(id)
+	recordIDs, err := w.consume(id)
 	require.NoError(t, err)
-	return names
+	return recordIDs
 }
 
-// noLoss checks that there was no unsafe election.
-func noLoss(t *testing.T, w *World) {
+// requireNoUnsafeElection checks that there was no unsafe election.
+func requireNoUnsafeElection(t *testing.T, w *World) {
 	t.Helper()
-	require.Zero(t, w.shadow.losses, "there was an unsafe election")
+	require.Zero(t, w.shadow.unsafeElections, "there was an unsafe election")
 }
 
-const all = partition.AcksAll
+const acksAll = partition.AcksAll
 
-// moveTo moves leadership without need: by the ISR rule to a node in sync, by the quorum rule to one that the voters elect.
-func moveTo(t *testing.T, w *World, id int32, voters ...int32) {
+// moveLeaderTo moves leadership without need: by the ISR rule to a node in sync, by the quorum rule to one that the voters elect.
+func moveLeaderTo(t *testing.T, w *World, id int32, voters ...int32) {
 	t.Helper()
-	if w.head().Rule.ElectBy() == metadata.RuleISR {
-		require.NoError(t, w.elect(id))
+	if w.partitionState().Rule.ElectBy() == metadata.RuleISR {
+		require.NoError(t, w.electFromISR(id))
 	} else {
-		require.NoError(t, w.depose())
-		require.NoError(t, w.vote(id, voters...))
+		require.NoError(t, w.beginElection())
+		require.NoError(t, w.electByQuorum(id, voters...))
 	}
-	w.learn()
+	w.applyMetadata()
 }
 
-// failover fences the leader and makes another node lead, elected by voters where the rule asks for them.
+// failover fences the leader and makes another node lead, elected by voters under the quorum rule.
 func failover(t *testing.T, w *World, to int32, voters ...int32) {
 	t.Helper()
-	w.out(w.head().Leader)
-	switch p := w.head(); {
+	w.fenceNodes(w.partitionState().Leader)
+	switch p := w.partitionState(); {
 	case p.Rule.ElectBy() == metadata.RuleQuorum:
-		require.NoError(t, w.vote(to, voters...))
+		require.NoError(t, w.electByQuorum(to, voters...))
 	case p.Leader != to:
-		require.NoError(t, w.elect(to))
+		require.NoError(t, w.electFromISR(to))
 	}
-	w.learn()
+	w.applyMetadata()
 }
 
-// notLed checks that nobody leads now, and that a safe election is still possible.
-func notLed(t *testing.T, w *World) {
+// requireOffline checks that nobody leads now, and that a safe election is still possible.
+func requireOffline(t *testing.T, w *World) {
 	t.Helper()
-	require.Equal(t, metadata.NoNode, w.head().Leader)
-	require.Equal(t, metadata.Offline, w.image().Safety(w.head()))
-	noLoss(t, w)
+	require.Equal(t, metadata.NoNode, w.partitionState().Leader)
+	require.Equal(t, metadata.Offline, w.image().Safety(w.partitionState()))
+	requireNoUnsafeElection(t, w)
 }

@@ -13,21 +13,21 @@ import (
 // tieredSetup leaves the placement of leaders to the script. A segment holds two batches, and local retention keeps nothing.
 var tieredSetup = Setup{tiered: true, KeepLeaders: true}
 
-// uploads lets a leader upload its closed segments. Only the named nodes learn of the commit.
-func uploads(t *testing.T, w *World, leader int32, informed ...int32) (remoteEnd int64) {
+// uploadSegments lets a leader upload its closed segments. Only the named nodes learn of the commit.
+func uploadSegments(t *testing.T, w *World, leader int32, informed ...int32) (remoteEnd int64) {
 	t.Helper()
 	before := w.remote().End
 	w.upload(w.node(leader))
 	w.deliverAll()
-	w.learn(append(informed, leader)...)
+	w.applyMetadata(append(informed, leader)...)
 	require.Greater(t, w.remote().End, before)
 	return w.remote().End
 }
 
-// retains applies local retention at nodes.
-func retains(w *World, ids ...int32) {
+// applyLocalRetention applies local retention at nodes.
+func applyLocalRetention(w *World, ids ...int32) {
 	for _, id := range ids {
-		w.node(id).retain()
+		w.node(id).applyRetention()
 		w.check()
 	}
 }
@@ -35,7 +35,7 @@ func retains(w *World, ids ...int32) {
 // catchUp lets all nodes work, with the store.
 func catchUp(w *World) {
 	for range 3 {
-		w.runQuietly()
+		w.runWithoutFaults()
 		for _, n := range w.nodes {
 			n.download()
 		}
@@ -46,39 +46,39 @@ func catchUp(w *World) {
 func forceLeader(t *testing.T, w *World, id int32, others ...int32) {
 	t.Helper()
 	w.kill(others...)
-	w.out(others...)
-	w.join(id)
-	w.in(id)
-	w.forces(id)
+	w.fenceNodes(others...)
+	w.reconnect(id)
+	w.unfenceNodes(id)
+	w.requestUncleanElection(id)
 	w.runController()
-	require.Equal(t, id, w.head().Leader)
-	require.Equal(t, 1, w.shadow.losses)
+	require.Equal(t, id, w.partitionState().Leader)
+	require.Equal(t, 1, w.shadow.unsafeElections)
 }
 
 func TestS180_NewReplicaCopiesOnlyWhatIsNotUploadedAndDeduplicates(t *testing.T) {
 	setup := tieredSetup
 	setup.Nodes = 4
-	byBoth(t, setup, func(t *testing.T, w *World) {
-		first := w.putAgain(A)
-		batch := w.clients.idem
-		committed(t, w, 5)
-		end := uploads(t, w, A, B, C, D)
-		require.NoError(t, w.move(A, B, D))
+	forEachRuleAndDurability(t, setup, func(t *testing.T, w *World) {
+		first := w.produceIdempotent(A)
+		batch := w.clients.idempotent
+		produceCommitted(t, w, 5)
+		end := uploadSegments(t, w, A, B, C, D)
+		require.NoError(t, w.reassign(A, B, D))
 		catchUp(w)
-		require.Equal(t, []int32{A, B, D}, w.head().Replicas)
+		require.Equal(t, []int32{A, B, D}, w.partitionState().Replicas)
 		require.Equal(t, end, w.log(D).StartOffset())
 		require.Zero(t, w.log(A).StartOffset())
 
 		w.kill(D)
-		w.boot(D)
+		w.startNodes(D)
 		w.kill(D) // the first recovery has pruned the snapshots
-		w.boot(D)
+		w.startNodes(D)
 		catchUp(w)
-		committed(t, w, 1)
-		moveTo(t, w, D, D, A, B)
+		produceCommitted(t, w, 1)
+		moveLeaderTo(t, w, D, D, A, B)
 		catchUp(w)
-		w.clients.idem = batch // its response was lost
-		again := w.putAgain(D)
+		w.clients.idempotent = batch // its response was lost
+		again := w.produceIdempotent(D)
 		catchUp(w)
 		require.True(t, again.acked())
 		require.Equal(t, first.result.BaseOffset, again.result.BaseOffset)
@@ -87,28 +87,28 @@ func TestS180_NewReplicaCopiesOnlyWhatIsNotUploadedAndDeduplicates(t *testing.T)
 }
 
 func TestS181_LaggingFollowerWaitsForMetadataAndStore(t *testing.T) {
-	byRule(t, tieredSetup, func(t *testing.T, w *World) {
-		committed(t, w, 1)
+	forEachRule(t, tieredSetup, func(t *testing.T, w *World) {
+		produceCommitted(t, w, 1)
 		w.isolate(C)
-		w.out(C)
-		w.learn()
-		w.putAgain(A)
-		committed(t, w, 5)
-		end := uploads(t, w, A, B)
-		retains(w, A)
+		w.fenceNodes(C)
+		w.applyMetadata()
+		w.produceIdempotent(A)
+		produceCommitted(t, w, 5)
+		end := uploadSegments(t, w, A, B)
+		applyLocalRetention(w, A)
 		require.Equal(t, end, w.log(A).StartOffset())
 
-		w.join(C, A)
-		w.sync(C)
-		state, _ := w.node(C).m.State(w.id)
+		w.reconnect(C, A)
+		w.replicateTo(C)
+		state, _ := w.node(C).replicas.State(w.id)
 		require.Equal(t, "the remote log ends below the leader's local start", state.AwaitsRemote)
-		w.join(C)
-		w.in(C)
+		w.reconnect(C)
+		w.unfenceNodes(C)
 		w.tier.down = true
 		catchUp(w)
-		state, _ = w.node(C).m.State(w.id)
+		state, _ = w.node(C).replicas.State(w.id)
 		require.Contains(t, state.AwaitsRemote, errStoreDown.Error())
-		require.Equal(t, int64(1), w.end(C))
+		require.Equal(t, int64(1), w.logEnd(C))
 		w.tier.down = false
 		catchUp(w)
 		require.Equal(t, end, w.log(C).StartOffset())
@@ -119,20 +119,20 @@ func TestS181_LaggingFollowerWaitsForMetadataAndStore(t *testing.T) {
 func TestS182_UncleanLeaderRestartsAtRemoteEnd(t *testing.T) {
 	for name, ownRecords := range map[string]int{"short": 0, "divergent": 9} {
 		t.Run(name, func(t *testing.T) {
-			byRule(t, tieredSetup, func(t *testing.T, w *World) {
-				committed(t, w, 1)
+			forEachRule(t, tieredSetup, func(t *testing.T, w *World) {
+				produceCommitted(t, w, 1)
 				w.isolate(A)
-				w.write(A, ownRecords)
+				w.produceAcksAll(A, ownRecords)
 				failover(t, w, B, B, C)
-				committed(t, w, 6)
-				end := uploads(t, w, B, C)
+				produceCommitted(t, w, 6)
+				end := uploadSegments(t, w, B, C)
 				w.tier.down = true
 				forceLeader(t, w, A, B, C)
 				catchUp(w)
 				require.Nil(t, w.node(A).leader(), "it waits for the store")
 				w.tier.down = false
 				catchUp(w)
-				w.pass(10 * time.Second)
+				w.advanceTime(10 * time.Second)
 				require.Equal(t, end, w.log(A).StartOffset())
 				require.Equal(t, end, w.node(A).leader().StartOffset())
 			})
@@ -142,32 +142,32 @@ func TestS182_UncleanLeaderRestartsAtRemoteEnd(t *testing.T) {
 
 // A's records may be the only copy of what a lost history has committed.
 func TestS182_ForkedLeaderKeepsTheLogThatItRestarts(t *testing.T) {
-	byRule(t, tieredSetup, func(t *testing.T, w *World) {
-		shared := namesOf(committed(t, w, 1)...)
+	forEachRule(t, tieredSetup, func(t *testing.T, w *World) {
+		shared := recordIDsOf(produceCommitted(t, w, 1)...)
 		w.isolate(A)
-		own := namesOf(w.write(A, 9)...)
+		own := recordIDsOf(w.produceAcksAll(A, 9)...)
 		failover(t, w, B, B, C)
-		committed(t, w, 6)
-		end := uploads(t, w, B, C)
+		produceCommitted(t, w, 6)
+		end := uploadSegments(t, w, B, C)
 		require.NoError(t, w.log(A).MarkForked(record.Fork{CommonEpoch: w.log(A).LastEpoch()}))
 		forceLeader(t, w, A, B, C)
 		catchUp(w)
-		w.pass(10 * time.Second)
+		w.advanceTime(10 * time.Second)
 		require.Equal(t, end, w.node(A).leader().StartOffset())
 		require.Nil(t, w.log(A).Fork())
-		require.Equal(t, append(shared, own...), strayNames(t, w, A))
+		require.Equal(t, append(shared, own...), strayRecordIDs(t, w, A))
 	})
 }
 
 func TestS183_UncleanLeaderStartsAtLogStartWithoutStore(t *testing.T) {
-	byRule(t, tieredSetup, func(t *testing.T, w *World) {
+	forEachRule(t, tieredSetup, func(t *testing.T, w *World) {
 		w.isolate(C)
-		w.out(C)
-		w.learn()
-		committed(t, w, 4)
+		w.fenceNodes(C)
+		w.applyMetadata()
+		produceCommitted(t, w, 4)
 		w.tier.deleted = 3
 		require.NoError(t, w.node(A).replica().RaiseStart(3))
-		w.runQuietly()
+		w.runWithoutFaults()
 		require.Equal(t, []int64{3, 3}, []int64{w.log(A).StartOffset(), w.log(B).StartOffset()})
 		w.tier.down = true
 		forceLeader(t, w, C, A, B)
@@ -176,52 +176,52 @@ func TestS183_UncleanLeaderStartsAtLogStartWithoutStore(t *testing.T) {
 }
 
 func TestS184_DeposedLeaderCannotCommitUpload(t *testing.T) {
-	byRule(t, tieredSetup, func(t *testing.T, w *World) {
+	forEachRule(t, tieredSetup, func(t *testing.T, w *World) {
 		w.isolate(C)
-		w.out(C)
-		w.learn()
-		committed(t, w, 5)
+		w.fenceNodes(C)
+		w.applyMetadata()
+		produceCommitted(t, w, 5)
 		w.upload(w.node(A))
-		late := w.held("remote log")
+		late := w.takeMessages("remote log")
 		require.Len(t, late, 1)
-		retains(w, A)
+		applyLocalRetention(w, A)
 		require.Zero(t, w.log(A).StartOffset())
 		forceLeader(t, w, C, A, B)
-		require.ErrorIs(t, w.commit(late[0].cmd), metadata.ErrFencedLeaderEpoch)
+		require.ErrorIs(t, w.commitMetadata(late[0].cmd), metadata.ErrFencedLeaderEpoch)
 	})
 }
 
 func TestS185_UploadLosesToDeleteRecords(t *testing.T) {
-	play(t, tieredSetup, func(t *testing.T, w *World) {
-		committed(t, w, 5)
+	runScenario(t, tieredSetup, func(t *testing.T, w *World) {
+		produceCommitted(t, w, 5)
 		w.upload(w.node(A))
-		late := w.held("remote log")
+		late := w.takeMessages("remote log")
 		w.tier.deleted = 1
 		require.NoError(t, w.node(A).replica().RaiseStart(1))
 		w.node(A).sendSessionUpdates()
 		w.deliverAll()
-		require.ErrorIs(t, w.commit(late[0].cmd), metadata.ErrInvalidUpdate)
-		w.learn()
-		require.Equal(t, int64(4), uploads(t, w, A))
+		require.ErrorIs(t, w.commitMetadata(late[0].cmd), metadata.ErrInvalidUpdate)
+		w.applyMetadata()
+		require.Equal(t, int64(4), uploadSegments(t, w, A))
 	})
 }
 
 func TestS186_DisablingKeepsWhatAnyReplicaHas(t *testing.T) {
-	byRule(t, tieredSetup, func(t *testing.T, w *World) {
-		committed(t, w, 3)
-		first := uploads(t, w, A, B, C)
-		retains(w, A, B, C)
-		committed(t, w, 4)
-		second := uploads(t, w, A, B, C)
-		retains(w, A, C)
+	forEachRule(t, tieredSetup, func(t *testing.T, w *World) {
+		produceCommitted(t, w, 3)
+		first := uploadSegments(t, w, A, B, C)
+		applyLocalRetention(w, A, B, C)
+		produceCommitted(t, w, 4)
+		second := uploadSegments(t, w, A, B, C)
+		applyLocalRetention(w, A, C)
 		require.Equal(t, []int64{second, first, second}, []int64{w.log(A).StartOffset(), w.log(B).StartOffset(), w.log(C).StartOffset()})
 		w.kill(C)
-		w.out(C)
-		require.NoError(t, w.alter(metadata.TopicConfigChange{Set: tieringConfigs(false)}))
+		w.fenceNodes(C)
+		require.NoError(t, w.alterTopic(metadata.TopicConfigChange{Set: tieringConfigs(false)}))
 		catchUp(w)
-		retains(w, A, B)
+		applyLocalRetention(w, A, B)
 		require.NotNil(t, w.remote(), "the start of C is unknown")
-		w.boot(C)
+		w.startNodes(C)
 		catchUp(w)
 		catchUp(w)
 		require.Nil(t, w.remote())
@@ -233,23 +233,23 @@ func TestS186_DisablingKeepsWhatAnyReplicaHas(t *testing.T) {
 }
 
 func TestS186_LateBackfillBringsNoDeletedRecordBack(t *testing.T) {
-	play(t, tieredSetup, func(t *testing.T, w *World) {
-		committed(t, w, 5)
-		end := uploads(t, w, A, B, C)
-		retains(w, C)
-		require.NoError(t, w.alter(metadata.TopicConfigChange{Set: tieringConfigs(false)}))
-		w.runQuietly()
+	runScenario(t, tieredSetup, func(t *testing.T, w *World) {
+		produceCommitted(t, w, 5)
+		end := uploadSegments(t, w, A, B, C)
+		applyLocalRetention(w, C)
+		require.NoError(t, w.alterTopic(metadata.TopicConfigChange{Set: tieringConfigs(false)}))
+		w.runWithoutFaults()
 
 		w.isolate(C)
 		w.tier.deleted = end
 		require.NoError(t, w.node(A).replica().RaiseStart(end))
-		w.runQuietly()
+		w.runWithoutFaults()
 		w.node(C).download()
 		require.Zero(t, w.log(C).StartOffset(), "C does not know of the deletion yet")
 
-		w.join(C)
-		require.NoError(t, w.elect(C))
-		w.learn()
+		w.reconnect(C)
+		require.NoError(t, w.electFromISR(C))
+		w.applyMetadata()
 		require.Equal(t, end, w.node(C).replica().LogStart())
 		catchUp(w)
 		require.Nil(t, w.remote())
@@ -260,31 +260,31 @@ func TestS186_LateBackfillBringsNoDeletedRecordBack(t *testing.T) {
 func TestS187_EnablingKeepsEarlierLogStart(t *testing.T) {
 	setup := tieredSetup
 	setup.tieredLater = true
-	byRule(t, setup, func(t *testing.T, w *World) {
-		committed(t, w, 7)
+	forEachRule(t, setup, func(t *testing.T, w *World) {
+		produceCommitted(t, w, 7)
 		w.tier.deleted = 3
 		require.NoError(t, w.node(A).replica().RaiseStart(3))
-		require.NoError(t, w.alter(metadata.TopicConfigChange{Set: tieringConfigs(true)}))
-		w.learn()
+		require.NoError(t, w.alterTopic(metadata.TopicConfigChange{Set: tieringConfigs(true)}))
+		w.applyMetadata()
 		require.Equal(t, int64(3), w.node(A).replica().LogStart())
 		catchUp(w)
 		require.Equal(t, int64(3), w.remote().Start)
-		uploads(t, w, A)
+		uploadSegments(t, w, A)
 	})
 }
 
 func TestS188_PauseStopsLocalRetention(t *testing.T) {
-	play(t, tieredSetup, func(t *testing.T, w *World) {
-		committed(t, w, 3)
-		require.NoError(t, w.commit(&metadata.PauseTierDeletion{Paused: true}))
-		uploads(t, w, A, B, C)
-		retains(w, A)
+	runScenario(t, tieredSetup, func(t *testing.T, w *World) {
+		produceCommitted(t, w, 3)
+		require.NoError(t, w.commitMetadata(&metadata.PauseTierDeletion{Paused: true}))
+		uploadSegments(t, w, A, B, C)
+		applyLocalRetention(w, A)
 		require.Zero(t, w.log(A).StartOffset())
-		require.NoError(t, w.commit(&metadata.PauseTierDeletion{}))
-		w.node(B).m.SetTierStore("another")
-		committed(t, w, 2)
-		end := uploads(t, w, A, B, C)
-		retains(w, A, B)
+		require.NoError(t, w.commitMetadata(&metadata.PauseTierDeletion{}))
+		w.node(B).replicas.SetTierStore("another")
+		produceCommitted(t, w, 2)
+		end := uploadSegments(t, w, A, B, C)
+		applyLocalRetention(w, A, B)
 		require.Equal(t, []int64{end, 0}, []int64{w.log(A).StartOffset(), w.log(B).StartOffset()})
 	})
 }

@@ -19,13 +19,14 @@ type txnScript struct {
 	version int
 }
 
-// transacting runs a scenario under both rules and both transaction versions. Then the cluster heals, and T1 to T4 must hold.
-func transacting(t *testing.T, scenario func(s txnScript)) {
-	transactingUnder(t, metadata.RuleISR, scenario)
-	transactingUnder(t, metadata.RuleQuorum, scenario)
+// runTransactional runs a scenario under both rules and both transaction versions. Then the cluster heals, and the invariants of
+// txn_invariants.go must hold.
+func runTransactional(t *testing.T, scenario func(s txnScript)) {
+	runTransactionalUnder(t, metadata.RuleISR, scenario)
+	runTransactionalUnder(t, metadata.RuleQuorum, scenario)
 }
 
-func transactingUnder(t *testing.T, rule metadata.CommitRule, scenario func(s txnScript)) {
+func runTransactionalUnder(t *testing.T, rule metadata.CommitRule, scenario func(s txnScript)) {
 	for version := 1; version <= 2; version++ {
 		t.Run(sprintf("%s/v%d", rule, version), func(t *testing.T) {
 			p := Profile{Scripted: true, KeepLeaders: true, Nodes: 3, Replicas: 3, MinISR: 2, Rule: rule, Durability: metadata.DurabilityMemory}
@@ -64,7 +65,7 @@ func (s txnScript) end(commit bool) {
 	s.run()
 }
 
-func (s txnScript) reads(d *txnPartition, want ...*txnRecord) {
+func (s txnScript) requireReadCommitted(d *txnPartition, want ...*txnRecord) {
 	s.Equal(sprintf("%v", want), sprintf("%v", s.readCommitted(d).records))
 }
 
@@ -74,46 +75,46 @@ func (s txnScript) redeliver(prefix string) {
 	s.run()
 }
 
-// lose makes x lose exactly what is written during f, by a power loss on all of its nodes.
-func (s txnScript) lose(f func()) {
+// loseWritesOf makes x lose exactly what is written during f, by a power loss on all of its nodes.
+func (s txnScript) loseWritesOf(f func()) {
 	for _, n := range s.x.nodes {
 		n.replica().Flush()
 	}
 	f()
-	s.x.power(A, B, C)
+	s.x.cutPower(A, B, C)
 	s.run()
 	s.Equal(1, s.x.Counts["records given up"])
 }
 
 // restartLeader kills a partition's leader.
 func (s txnScript) restartLeader(w *World) {
-	leader := w.head().Leader
+	leader := w.partitionState().Leader
 	w.kill(leader)
-	w.out(leader)
+	w.fenceNodes(leader)
 	s.run()
 }
 
 func TestS30_UncommittedMarkerIsWrittenAgainAfterAFailover(t *testing.T) {
-	transacting(t, func(s txnScript) {
+	runTransactional(t, func(s txnScript) {
 		x, y := s.write(s.x), s.write(s.y)
 		s.drop = "marker t0"
 		s.end(true)
 		s.drop = ""
 		for range 2 { // the duplicate must wait for the commit too
 			s.sendMarkers()
-			s.deliver(s.take(0))
+			s.deliver(s.takeMessage(0))
 			s.x.runCallbacks()
 			s.Empty(s.net, "the marker is on the leader alone")
 		}
-		s.reads(s.x)
+		s.requireReadCommitted(s.x)
 		s.restartLeader(s.x.World)
-		s.reads(s.x, x)
-		s.reads(s.y, y)
+		s.requireReadCommitted(s.x, x)
+		s.requireReadCommitted(s.y, y)
 	})
 }
 
 func TestS31_DelayedRequestsDoNotAffectTheNextTransaction(t *testing.T) {
-	transacting(t, func(s txnScript) {
+	runTransactional(t, func(s txnScript) {
 		first := s.write(s.x)
 		s.end(true)
 		s.write(s.x)
@@ -122,16 +123,16 @@ func TestS31_DelayedRequestsDoNotAffectTheNextTransaction(t *testing.T) {
 			s.Len(s.open(), 1, prefix)
 		}
 		s.end(false)
-		s.reads(s.x, first)
+		s.requireReadCommitted(s.x, first)
 	})
 }
 
 // TestS73_AbortMarkerLostCommit: the next COMMIT must not commit the aborted records, however long the coordinator is unreachable.
 func TestS73_AbortMarkerLostCommit(t *testing.T) {
-	transacting(t, func(s txnScript) {
+	runTransactional(t, func(s txnScript) {
 		s.write(s.x)
 		s.drop = "lookup"
-		s.lose(func() { s.end(false) })
+		s.loseWritesOf(func() { s.end(false) })
 		s.restartLeader(s.x.World) // the next leader must recognize the orphan too
 		next := s.write(s.x)
 		s.False(next.acked)
@@ -148,16 +149,16 @@ func TestS73_AbortMarkerLostCommit(t *testing.T) {
 			next = s.write(s.x)
 		}
 		s.end(true)
-		s.reads(s.x, next)
+		s.requireReadCommitted(s.x, next)
 	})
 }
 
 // TestS74_AbortMarkerLostAfterTheNextCommit: the coordinator's latest outcome is a commit, but not that of the orphan.
 func TestS74_AbortMarkerLostAfterTheNextCommit(t *testing.T) {
 	for _, drop := range []string{"", "marker"} { // CompleteCommit, and PrepareCommit with a marker still to come
-		transacting(t, func(s txnScript) {
+		runTransactional(t, func(s txnScript) {
 			s.write(s.x)
-			s.lose(func() {
+			s.loseWritesOf(func() {
 				s.end(false)
 				s.write(s.x)
 				s.drop = drop
@@ -166,31 +167,31 @@ func TestS74_AbortMarkerLostAfterTheNextCommit(t *testing.T) {
 			})
 			s.run()
 			s.Empty(s.open())
-			s.reads(s.x)
+			s.requireReadCommitted(s.x)
 		})
 	}
 }
 
 func TestS75_LostCommitMarkerIsRestoredOnlyWithProof(t *testing.T) {
-	transacting(t, func(s txnScript) {
+	runTransactional(t, func(s txnScript) {
 		r := s.write(s.x)
-		s.lose(func() { s.end(true) })
+		s.loseWritesOf(func() { s.end(true) })
 		s.run()
 		if s.version == 2 {
-			s.reads(s.x, r)
+			s.requireReadCommitted(s.x, r)
 			s.Empty(s.x.losses)
 			return
 		}
-		s.reads(s.x)
+		s.requireReadCommitted(s.x)
 		s.NotEmpty(s.x.losses)
 		s.Equal(r.offset, s.x.losses[0].FirstOffset)
 	})
 }
 
 func TestS76_CommitFailsAfterALoss(t *testing.T) {
-	transacting(t, func(s txnScript) {
+	runTransactional(t, func(s txnScript) {
 		r := s.write(s.y)
-		s.lose(func() { s.write(s.x) })
+		s.loseWritesOf(func() { s.write(s.x) })
 		s.restartLeader(s.state)
 		s.drop = "response to EndTxn"
 		s.end(true)
@@ -200,12 +201,12 @@ func TestS76_CommitFailsAfterALoss(t *testing.T) {
 		s.redeliver("EndTxn")
 		s.Nil(s.p.pending)
 		s.False(r.txn.committed)
-		s.reads(s.y)
+		s.requireReadCommitted(s.y)
 	})
 }
 
 func TestS77_FailoversDoNotExtendATransactionTimeout(t *testing.T) {
-	transacting(t, func(s txnScript) {
+	runTransactional(t, func(s txnScript) {
 		deadline := s.state.now.Add(txnTimeout)
 		s.write(s.x)
 		for s.state.now.Before(deadline) {
@@ -219,7 +220,7 @@ func TestS77_FailoversDoNotExtendATransactionTimeout(t *testing.T) {
 
 // TestS78_BatchDoesNotFollowItsOwnMarker: the transaction is aborted between the verification and the append (KIP-890).
 func TestS78_BatchDoesNotFollowItsOwnMarker(t *testing.T) {
-	transacting(t, func(s txnScript) {
+	runTransactional(t, func(s txnScript) {
 		s.drop = "response to verify"
 		s.write(s.x)
 		s.drop = ""
@@ -232,49 +233,49 @@ func TestS78_BatchDoesNotFollowItsOwnMarker(t *testing.T) {
 
 // TestS79_SharedEpochProvesNothing: a version 1 transaction is aborted, and the next one commits in the same epoch under either version.
 func TestS79_SharedEpochProvesNothing(t *testing.T) {
-	transacting(t, func(s txnScript) {
+	runTransactional(t, func(s txnScript) {
 		s.p.versions = []int{1}
 		s.write(s.x)
-		s.lose(func() {
+		s.loseWritesOf(func() {
 			s.end(false)
 			s.p.versions = []int{s.version}
 			s.write(s.y)
 			s.end(true)
 		})
 		s.run()
-		s.reads(s.x)
+		s.requireReadCommitted(s.x)
 	})
 }
 
 func TestS80_MarkersWaitForTheDecisionToCommit(t *testing.T) {
-	transacting(t, func(s txnScript) {
+	runTransactional(t, func(s txnScript) {
 		s.write(s.x)
 		s.p.end(true)
-		s.deliver(s.take(0))
+		s.deliver(s.takeMessage(0))
 		for range 3 {
 			s.stepShards()
 			s.sendMarkers()
 		}
 		for len(s.net) > 0 {
-			s.deliver(s.take(0))
+			s.deliver(s.takeMessage(0))
 		}
-		s.state.power(A, B, C) // PrepareCommit is lost, so the transaction times out
+		s.state.cutPower(A, B, C) // PrepareCommit is lost, so the transaction times out
 		s.run()
-		s.reads(s.x)
+		s.requireReadCommitted(s.x)
 	})
 }
 
 func TestS81_DelayedResolutionDoesNotEndTheNextTransaction(t *testing.T) {
-	transacting(t, func(s txnScript) {
+	runTransactional(t, func(s txnScript) {
 		s.write(s.x)
-		s.lose(func() { s.end(false) })
+		s.loseWritesOf(func() { s.end(false) })
 		s.p.identity = noIdentity
 		s.p.init()
 		s.run()
 		next := s.write(s.x)
 		s.redeliver("response to lookup")
 		s.end(true)
-		s.reads(s.x, next)
+		s.requireReadCommitted(s.x, next)
 	})
 }
 
@@ -282,43 +283,43 @@ func TestS81_DelayedResolutionDoesNotEndTheNextTransaction(t *testing.T) {
 func TestS82_LeaderAndCoordinatorAgreeOnTheLossEpoch(t *testing.T) {
 	splitBrain := func(s txnScript) {
 		w := s.x
-		s.NoError(w.alter(metadata.TopicConfigChange{MinISR: 1}))
-		w.out(B, C)
-		w.learn()
+		s.NoError(w.alterTopic(metadata.TopicConfigChange{MinISR: 1}))
+		w.fenceNodes(B, C)
+		w.applyMetadata()
 		s.refreshImage()
 		w.healing, w.node(A).lag = false, oldMetadata
-		w.out(A)
-		w.in(B, C)
-		w.forces(B)
+		w.fenceNodes(A)
+		w.unfenceNodes(B, C)
+		w.requestUncleanElection(B)
 		w.runController()
-		s.Equal(B, w.head().Leader)
+		s.Equal(B, w.partitionState().Leader)
 	}
 	t.Run("coordinator lags", func(t *testing.T) {
-		transactingUnder(t, metadata.RuleISR, func(s txnScript) {
+		runTransactionalUnder(t, metadata.RuleISR, func(s txnScript) {
 			splitBrain(s)
 			s.staleImage, s.x.produceTo = true, s.x.node(B)
 			s.write(s.x)
 			s.end(false) // its marker goes to A
 			s.staleImage = false
-			s.Empty(s.x.node(B).m.OpenTxns(), "the next COMMIT would include it")
+			s.Empty(s.x.node(B).replicas.OpenTxns(), "the next COMMIT would include it")
 		})
 	})
 	t.Run("leader lags", func(t *testing.T) {
-		transactingUnder(t, metadata.RuleISR, func(s txnScript) {
+		runTransactionalUnder(t, metadata.RuleISR, func(s txnScript) {
 			splitBrain(s)
 			s.x.produceTo = s.x.node(A)
 			r := s.write(s.x)
 			s.x.produceTo, s.x.healing = nil, true
 			s.run()
 			s.end(true)
-			s.reads(s.x, r)
+			s.requireReadCommitted(s.x, r)
 		})
 	})
 }
 
 // TestS83_ProducerCannotContinueAfterATimeout: its next record would begin a new transaction, which would commit without the first one.
 func TestS83_ProducerCannotContinueAfterATimeout(t *testing.T) {
-	transacting(t, func(s txnScript) {
+	runTransactional(t, func(s txnScript) {
 		deadline := s.state.now.Add(txnTimeout)
 		s.write(s.x)
 		for s.state.now.Before(deadline) {
@@ -331,11 +332,11 @@ func TestS83_ProducerCannotContinueAfterATimeout(t *testing.T) {
 }
 
 func TestS84_TransactionalBatchWithAcksOneWaitsForTheCommit(t *testing.T) {
-	transacting(t, func(s txnScript) {
+	runTransactional(t, func(s txnScript) {
 		s.write(s.x) // so that the next batch needs no verification
 		r := s.p.write(s.x)
 		r.acks = 1
-		s.deliver(s.take(0))
+		s.deliver(s.takeMessage(0))
 		s.x.runCallbacks()
 		s.Empty(s.net, "the batch is on the leader alone")
 		s.run()

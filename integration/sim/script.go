@@ -9,7 +9,7 @@ import (
 	"cordwood/logstore/vfs"
 )
 
-// This file drives a world by hand, for written schedules. Nothing is random, and only what a verb names happens. Every verb
+// This file drives a world by hand, for written schedules. Nothing is random, and only what a test calls for happens. Every method
 // that changes something ends with the checks of all invariants.
 
 // controller is the controller's id as an end of a connection.
@@ -61,15 +61,15 @@ func NewScripted(s Setup) *World {
 	return w
 }
 
-// runQuietly lets the controller and all running nodes work for a while, as far as they reach each other.
-func (w *World) runQuietly() {
+// runWithoutFaults lets the controller and all running nodes work for a while, as far as they reach each other.
+func (w *World) runWithoutFaults() {
 	for range 4 {
 		w.runController()
 		for _, id := range w.running() {
 			w.node(id).repair()
 		}
-		w.sync(w.running()...)
-		w.pass(time.Second)
+		w.replicateTo(w.running()...)
+		w.advanceTime(time.Second)
 	}
 	w.runController()
 }
@@ -83,9 +83,9 @@ func (w *World) running() (ids []int32) {
 	return ids
 }
 
-// kill ends processes. power cuts the power of all named machines at once: what was not synced is lost.
-func (w *World) kill(ids ...int32)  { w.crash(vfs.CrashKeep, ids) }
-func (w *World) power(ids ...int32) { w.crash(vfs.CrashLose, ids) }
+// kill ends processes. cutPower cuts the power of all named machines at once: what was not synced is lost.
+func (w *World) kill(ids ...int32)     { w.crash(vfs.CrashKeep, ids) }
+func (w *World) cutPower(ids ...int32) { w.crash(vfs.CrashLose, ids) }
 
 func (w *World) crash(mode vfs.CrashMode, ids []int32) {
 	for _, id := range ids {
@@ -94,18 +94,18 @@ func (w *World) crash(mode vfs.CrashMode, ids []int32) {
 	w.check()
 }
 
-// boot starts nodes and unfences them.
-func (w *World) boot(ids ...int32) {
+// startNodes starts nodes and unfences them.
+func (w *World) startNodes(ids ...int32) {
 	for _, id := range ids {
 		w.node(id).start()
 		w.check()
 	}
-	w.in(ids...)
-	w.learn(ids...)
+	w.unfenceNodes(ids...)
+	w.applyMetadata(ids...)
 }
 
-// pass advances time for all nodes.
-func (w *World) pass(d time.Duration) {
+// advanceTime advances time for all nodes.
+func (w *World) advanceTime(d time.Duration) {
 	w.now = w.now.Add(d)
 	for _, n := range w.nodes {
 		n.tick()
@@ -113,9 +113,9 @@ func (w *World) pass(d time.Duration) {
 	w.check()
 }
 
-// hw returns the high watermark of a node's log, end its end.
-func (w *World) hw(id int32) int64  { return w.log(id).HighWatermark() }
-func (w *World) end(id int32) int64 { return w.log(id).EndOffset() }
+// highWatermark returns the high watermark of a node's log, logEnd its log end offset.
+func (w *World) highWatermark(id int32) int64 { return w.log(id).HighWatermark() }
+func (w *World) logEnd(id int32) int64        { return w.log(id).EndOffset() }
 
 // log returns a node's log of the partition.
 func (w *World) log(id int32) *logstore.Log {
@@ -126,25 +126,27 @@ func (w *World) log(id int32) *logstore.Log {
 	return p.Log()
 }
 
-func (w *World) names(id int32) (names []int) {
+func (w *World) recordIDs(id int32) (recordIDs []int) {
 	l := w.log(id)
-	es, err := read(l, l.StartOffset(), l.EndOffset())
+	es, err := readEntries(l, l.StartOffset(), l.EndOffset())
 	if err != nil {
 		w.fail("node %d cannot read its log: %v", id, err)
 	}
 	for _, e := range es {
-		if e.name >= 0 {
-			names = append(names, e.name)
+		if e.recordID >= 0 {
+			recordIDs = append(recordIDs, e.recordID)
 		}
 	}
-	return names
+	return recordIDs
 }
 
 // trusted reports whether a node may vote.
-func (w *World) trusted(id int32) bool { return metadata.Trusted(w.head(), id, w.image().Broker) }
+func (w *World) trusted(id int32) bool {
+	return metadata.Trusted(w.partitionState(), id, w.image().Broker)
+}
 
-// beginWith finishes a start with an older image. The caller checks what the process then does.
-func (n *node) beginWith(s *starting, image *metadata.Image) (*replica.Steps, error) {
+// finishStartWith finishes a start with an older image. The caller checks what the process then does.
+func (n *node) finishStartWith(s *starting, image *metadata.Image) (*replica.Steps, error) {
 	m, err := n.newSteps(s.dir)
 	if err != nil {
 		return nil, err

@@ -6,10 +6,10 @@ import (
 	"cordwood/fsm/metadata"
 )
 
-// The verbs of scripts that move, hold and block messages.
+// The steps of scripts that move, hold and block messages.
 
-// cut blocks all messages between two nodes, or a node and the controller, until join.
-func (w *World) cut(a, b int32) {
+// disconnect blocks all messages between two nodes, or a node and the controller, until reconnect.
+func (w *World) disconnect(a, b int32) {
 	w.note("cut %d and %d", a, b)
 	if w.blocked == nil {
 		w.blocked = map[[2]int32]bool{}
@@ -19,16 +19,16 @@ func (w *World) cut(a, b int32) {
 
 // isolate cuts a node from all nodes and the controller.
 func (w *World) isolate(a int32) {
-	w.cut(a, controller)
+	w.disconnect(a, controller)
 	for _, b := range w.ids() {
 		if a != b {
-			w.cut(a, b)
+			w.disconnect(a, b)
 		}
 	}
 }
 
-// join ends cuts of a node: those to the named ends, or all.
-func (w *World) join(a int32, to ...int32) {
+// reconnect ends cuts of a node: those to the named ends, or all.
+func (w *World) reconnect(a int32, to ...int32) {
 	if len(to) == 0 {
 		to = append(w.ids(), controller)
 	}
@@ -47,9 +47,9 @@ func (w *World) nextFetch(id int32) *fetch {
 	if !n.up() {
 		return nil
 	}
-	for _, leader := range n.m.Leaders() {
-		if x := n.m.Ask(leader); x != nil {
-			return &fetch{from: n, to: w.node(leader), be: n.be, x: x}
+	for _, leader := range n.replicas.Leaders() {
+		if x := n.replicas.Ask(leader); x != nil {
+			return &fetch{from: n, to: w.node(leader), brokerEpoch: n.brokerEpoch, step: x}
 		}
 	}
 	return nil
@@ -59,7 +59,7 @@ func (w *World) nextFetch(id int32) *fetch {
 func (w *World) serveFetch(f *fetch) bool {
 	ok := f.to.up() && w.respond(f, false)
 	if !ok {
-		w.broken(f)
+		w.breakConnection(f)
 	}
 	w.check()
 	return ok
@@ -67,7 +67,7 @@ func (w *World) serveFetch(f *fetch) bool {
 
 // deliverResponse delivers the response.
 func (w *World) deliverResponse(f *fetch) {
-	if f.from.up() && f.from.be == f.be && f.resp != nil {
+	if f.from.up() && f.from.brokerEpoch == f.brokerEpoch && f.resp != nil {
 		w.applyResponse(f)
 	}
 	w.check()
@@ -79,43 +79,43 @@ func (w *World) fetchLosingResponse(id int32) {
 	if f == nil || !w.serveFetch(f) {
 		w.fail("node %d cannot reach its leader", id)
 	}
-	w.broken(f)
+	w.breakConnection(f)
 }
 
-// round is one complete fetch of a node. It returns false if that did not get through.
-func (w *World) round(id int32) bool { return w.roundOf(id, false) }
+// fetchOnce is one complete fetch of a node. It returns false if that did not get through.
+func (w *World) fetchOnce(id int32) bool { return w.fetchRoundTrip(id, false) }
 
-// fetchOneBatch is a round that returns at most one batch.
-func (w *World) fetchOneBatch(id int32) bool { return w.roundOf(id, true) }
+// fetchOneBatch is a fetchOnce that returns at most one batch.
+func (w *World) fetchOneBatch(id int32) bool { return w.fetchRoundTrip(id, true) }
 
-func (w *World) roundOf(id int32, fetchOneBatch bool) bool {
+func (w *World) fetchRoundTrip(id int32, fetchOneBatch bool) bool {
 	f := w.nextFetch(id)
 	if f == nil {
 		return false
 	}
 	if !w.reaches(id, f.to.id) || !w.reaches(f.to.id, id) || !f.to.accepts() || !w.respond(f, fetchOneBatch) {
-		w.broken(f)
+		w.breakConnection(f)
 		w.check()
 		return false
 	}
 	w.check()
 	w.deliverResponse(f)
-	w.acknowledge(w.node(id))
+	w.sendAcks(w.node(id))
 	return true
 }
 
-// flushes writes what waits for the disks of nodes, and reports that to their leaders.
-func (w *World) flushes(ids ...int32) {
+// flushNodes writes what waits for the disks of nodes, and reports that to their leaders.
+func (w *World) flushNodes(ids ...int32) {
 	for _, id := range ids {
 		w.node(id).flush()
 		w.check()
 	}
-	w.acks()
+	w.deliverAcks()
 }
 
-// acks delivers all acknowledgements that are in flight.
-func (w *World) acks() {
-	for _, m := range w.held("ack") {
+// deliverAcks delivers all acknowledgements that are in flight.
+func (w *World) deliverAcks() {
+	for _, m := range w.takeMessages("ack") {
 		if w.reaches(m.from, m.ack.to.id) {
 			w.arrive(m)
 		}
@@ -123,26 +123,26 @@ func (w *World) acks() {
 	}
 }
 
-// sync lets nodes fetch, flush and acknowledge until nothing is left.
-func (w *World) sync(ids ...int32) {
+// replicateTo lets nodes fetch, flush and acknowledge until nothing is left.
+func (w *World) replicateTo(ids ...int32) {
 	for range 16 {
 		for _, id := range ids {
-			w.round(id)
+			w.fetchOnce(id)
 		}
-		if w.head().Durability != metadata.DurabilityMemory {
-			w.flushes(w.running()...)
+		if w.partitionState().Durability != metadata.DurabilityMemory {
+			w.flushNodes(w.running()...)
 		}
 	}
-	w.acks()
+	w.deliverAcks()
 }
 
-// held removes messages of a kind from the network and returns them: the caller delivers or drops them.
-func (w *World) held(what string) (out []*message) {
+// takeMessages removes messages of a kind from the network and returns them: the caller delivers or drops them.
+func (w *World) takeMessages(what string) (out []*message) {
 	w.net = slices.DeleteFunc(w.net, func(m *message) bool {
-		if m.what == what {
+		if m.kind == what {
 			out = append(out, m)
 		}
-		return m.what == what
+		return m.kind == what
 	})
 	return out
 }
@@ -151,7 +151,7 @@ func (w *World) held(what string) (out []*message) {
 func (w *World) deliverAll() {
 	for k := 0; len(w.net) > 0; k++ {
 		if k > 500 {
-			w.fail("messages cause endless messages: %q", w.net[0].what)
+			w.fail("messages cause endless messages: %q", w.net[0].kind)
 		}
 		m := w.net[0]
 		w.net = w.net[1:]

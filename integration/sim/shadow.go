@@ -8,42 +8,58 @@ import (
 	"cordwood/logstore/record"
 )
 
+// Failures name the invariant of replication that broke:
+//
+//   - I1: leader and partition epochs only rise, and a leader epoch has one leader.
+//   - I2: a committed record never changes, on any replica whose high watermark is above it.
+//   - I3, leader completeness: the current leader has every committed record.
+//   - I4, log matching: logs with the same leader epoch at an offset are equal up to there.
+//   - I5: leader epochs never fall along a log.
+//   - I6: the high watermark lies within the log, and falls only after a reported loss or when a replica starts over.
+//   - I7: no replica has to truncate committed records, which would quarantine it, unless a loss is reported.
+//   - I8: every running member of the ISR or ELR has all committed records.
+//   - I9: the leader waits for every replica that the controller may elect.
+//   - I10: under the quorum rule, a majority has the committed records, not counting those that it has lost since.
+//   - I11: a record that is acknowledged with acks=all is committed.
+//   - I15: it is at the offset that the response names.
+//   - I16: a planned change of leader loses no acknowledged record, whatever its acks (planned.go).
+
 // entry is one record in the shadow.
 type entry struct {
-	epoch int32
-	name  int // -1: a marker or a gap
+	epoch    int32
+	recordID int // -1: a marker or a gap
 }
 
 // shadow knows what no replica can know: everything that was committed, in order, and what was acknowledged.
 type shadow struct {
-	committed []entry
-	acked     map[int64]int
-	written   map[epochOffset]int // record by the place where its leader wrote it; an epoch has one leader
-	losses    int                 // unsafeElected elections
-	leaders   map[int32]int32     // leader by leader epoch
-	longest   []entry             // the longest committed log that an unsafe election has found
-	givenUp   int32               // an operator gave up what leaders of older epochs still commit; 0: nothing
-	partial   bool                // an unsafe election had only logs to choose from that lack values which compaction removed
+	committed         []entry
+	acked             map[int64]int
+	written           map[epochOffset]int // record id by the epoch and offset at which its leader wrote it; an epoch has one leader
+	unsafeElections   int                 // how many there were
+	leaders           map[int32]int32     // leader by leader epoch
+	longest           []entry             // the longest committed log that an unsafe election has found
+	givenUpBelowEpoch int32               // an operator gave up what leaders of older epochs still commit; 0: nothing
+	partial           bool                // an unsafe election had only logs to choose from that lack values which compaction removed
 }
 
-// epochOffset is a leader epoch and an offset. Two logs with the same place hold the same record there.
+// epochOffset is a leader epoch and an offset. Two logs that both have it hold the same record there.
 type epochOffset struct {
 	epoch  int32
 	offset int64
 }
 
-// at returns the entry at an offset of a log by its place, without reading the log. Places without a producer's record hold a
-// marker.
-func (w *World) at(l *logstore.Log, offset int64) entry {
-	e := entry{epoch: l.EpochAt(offset), name: -1}
-	if name, ok := w.shadow.written[epochOffset{e.epoch, offset}]; ok {
-		e.name = name
+// entryAt returns the entry at an offset of a log from its leader epoch, without reading the log. An offset without a producer's record
+// holds an epoch marker.
+func (w *World) entryAt(l *logstore.Log, offset int64) entry {
+	e := entry{epoch: l.EpochAt(offset), recordID: -1}
+	if recordID, ok := w.shadow.written[epochOffset{e.epoch, offset}]; ok {
+		e.recordID = recordID
 	}
 	return e
 }
 
-// read returns the entries [from, to) of a log. The caller handles disk errors.
-func read(l *logstore.Log, from, to int64) (out []entry, err error) {
+// readEntries returns the entries [from, to) of a log. The caller handles disk errors.
+func readEntries(l *logstore.Log, from, to int64) (out []entry, err error) {
 	for at := from; at < to; {
 		info, err := l.Read(at, 1<<20, l.EndOffset(), true)
 		if err != nil {
@@ -75,11 +91,11 @@ func entriesOf(spans []record.Span, from int64) (out []entry, end int64, err err
 	var rr record.RecordReader
 	var b []byte
 	for _, s := range spans {
-		piece := make([]byte, s.Len)
-		if _, e := s.Src.ReadAt(piece, s.Off); e != nil && err == nil {
+		chunk := make([]byte, s.Len)
+		if _, e := s.Src.ReadAt(chunk, s.Off); e != nil && err == nil {
 			err = e
 		}
-		b = append(b, piece...)
+		b = append(b, chunk...)
 	}
 	end = from
 	for len(b) > 0 && err == nil {
@@ -99,7 +115,7 @@ func entriesOf(spans []record.Span, from int64) (out []entry, end int64, err err
 		for off := h.BaseOffset; rr.Next() || h.IsFiller() && off < h.EndOffset(); off++ {
 			e := entry{h.LeaderEpoch, -1}
 			if !h.IsControl() && !h.IsFiller() {
-				e.name = nameOf(rr.Record.Value)
+				e.recordID = recordIDOf(rr.Record.Value)
 			}
 			if off >= from {
 				out = append(out, e)
@@ -116,9 +132,9 @@ type logstoreError string
 
 func (e logstoreError) Error() string { return string(e) }
 
-// observe records what leaders have committed since the last check, and compares every replica's high watermark with it: I2
-// and I6.
-func (w *World) observe() {
+// checkHighWatermarks records what leaders have committed since the last check, and compares every replica's high watermark with
+// that: the committed prefix never changes (I2), and the high watermark only rises, within the log (I6).
+func (w *World) checkHighWatermarks() {
 	for _, n := range w.nodes {
 		p := n.replica()
 		if p == nil {
@@ -126,44 +142,44 @@ func (w *World) observe() {
 		}
 		l := p.Log()
 		hw, start := l.HighWatermark(), l.StartOffset()
-		if n.seen.log != l {
-			n.seen = seen{log: l}
+		if n.observed.log != l {
+			n.observed = observedLog{log: l}
 		}
-		if loss := l.AppliedLoss(); loss > n.seen.loss {
-			n.seen.loss, n.seen.hw = loss, min(n.seen.hw, hw) // earlier positions no longer count
+		if loss := l.AppliedLoss(); loss > n.observed.lossEpoch {
+			n.observed.lossEpoch, n.observed.hw = loss, min(n.observed.hw, hw) // earlier positions no longer count
 		}
-		if p.Record().LeaderEpoch < w.shadow.givenUp {
-			n.seen.hw, n.seen.led = hw, false // an operator gave up what it still commits
+		if p.Record().LeaderEpoch < w.shadow.givenUpBelowEpoch {
+			n.observed.hw, n.observed.led = hw, false // an operator gave up what it still commits
 			continue
 		}
-		if p.Leader() != nil && w.shadow.losses > 0 && p.Record().LeaderEpoch >= w.head().LossEpoch {
+		if p.Leader() != nil && w.shadow.unsafeElections > 0 && p.Record().LeaderEpoch >= w.partitionState().LossEpoch {
 			// An earlier DeleteRecords can remove records of the chosen replica before it has committed them.
 			for off := int64(len(w.shadow.committed)); off < start; off++ {
-				w.shadow.committed = append(w.shadow.committed, w.at(l, off))
+				w.shadow.committed = append(w.shadow.committed, w.entryAt(l, off))
 			}
 			// A second unsafe election can choose a replica that still has what the first gave up. It commits those records again.
-			if w.shadow.losses > 1 {
-				n.seen.hw = min(n.seen.hw, int64(len(w.shadow.committed)))
+			if w.shadow.unsafeElections > 1 {
+				n.observed.hw = min(n.observed.hw, int64(len(w.shadow.committed)))
 			}
 		}
-		led := p.Leader() != nil || n.seen.led
-		n.seen.led = p.Leader() != nil
-		if hw == n.seen.hw {
+		led := p.Leader() != nil || n.observed.led
+		n.observed.led = p.Leader() != nil
+		if hw == n.observed.hw {
 			continue
 		}
-		if hw < n.seen.hw && (n.seen.empty || w.restartedAtRemoteEnd(l) || !metadata.Trusted(p.Record(), n.id, w.image().Broker)) {
-			n.seen.hw = hw
+		if hw < n.observed.hw && (n.observed.damaged || w.restartedAtRemoteEnd(l) || !metadata.Trusted(p.Record(), n.id, w.image().Broker)) {
+			n.observed.hw = hw
 		}
-		if hw < n.seen.hw {
-			w.fail("I6: node %d moves its high watermark from %d back to %d", n.id, n.seen.hw, hw)
+		if hw < n.observed.hw {
+			w.fail("I6: node %d moves its high watermark from %d back to %d", n.id, n.observed.hw, hw)
 		}
 		if hw > l.EndOffset() || hw < start {
 			w.fail("I6: node %d has high watermark %d, log %d to %d", n.id, hw, start, l.EndOffset())
 		}
-		w.note("node %d: high watermark %d to %d (leads %v), end %d", n.id, n.seen.hw, hw, led, l.EndOffset())
-		from := max(n.seen.hw, start)
+		w.note("node %d: high watermark %d to %d (leads %v), end %d", n.id, n.observed.hw, hw, led, l.EndOffset())
+		from := max(n.observed.hw, start)
 		for off := from; off < hw; off++ {
-			e := w.at(l, off)
+			e := w.entryAt(l, off)
 			switch {
 			case off < int64(len(w.shadow.committed)):
 				if have := w.shadow.committed[off]; have != e {
@@ -177,13 +193,13 @@ func (w *World) observe() {
 				w.fail("I2: node %d (leads: %v) treats %d as committed, but the committed log ends at %d", n.id, led, off, len(w.shadow.committed))
 			}
 		}
-		n.seen.hw = hw
+		n.observed.hw = hw
 		w.checkValues(n)
 	}
 }
 
-// checkRecord checks I1: epochs only rise, and an epoch has one leader.
-func (w *World) checkRecord(old, p *metadata.Partition) {
+// checkEpochs checks I1: epochs only rise, and an epoch has one leader.
+func (w *World) checkEpochs(old, p *metadata.Partition) {
 	if p.LeaderEpoch < old.LeaderEpoch || p.PartitionEpoch < old.PartitionEpoch {
 		w.fail("I1: epochs fall: leader epoch %d to %d, partition epoch %d to %d",
 			old.LeaderEpoch, p.LeaderEpoch, old.PartitionEpoch, p.PartitionEpoch)
@@ -227,16 +243,16 @@ func (w *World) check() {
 		w.checkLedger()
 	}
 	if w.rollbacks.forked {
-		w.settle()
+		w.checkProduceResponses()
 		return
 	}
-	w.observe()
-	w.settle()
+	w.checkHighWatermarks()
+	w.checkProduceResponses()
 	w.checkLeader()
 	w.checkTier()
 	w.checkDeletions()
 	w.checkEligible()
-	w.checkHeld()
+	w.checkQuorumHasCommitted()
 	w.checkImportState()
 	for _, n := range w.nodes {
 		if p := n.replica(); p != nil {
@@ -247,18 +263,18 @@ func (w *World) check() {
 	}
 }
 
-// checkLeader checks I3: the leader of the newest record has everything that is committed.
+// checkLeader checks I3: the leader in the newest metadata has everything that is committed.
 func (w *World) checkLeader() {
-	p := w.head()
+	p := w.partitionState()
 	if p.Leader == metadata.NoNode {
 		return
 	}
 	n := w.node(p.Leader)
 	l := n.leader()
-	if l == nil || n.be != p.LeaderBrokerEpoch || l.Epoch() != p.LeaderEpoch || n.seen.epoch == p.LeaderEpoch {
+	if l == nil || n.brokerEpoch != p.LeaderBrokerEpoch || l.Epoch() != p.LeaderEpoch || n.observed.epoch == p.LeaderEpoch {
 		return
 	}
-	n.seen.epoch = p.LeaderEpoch
+	n.observed.epoch = p.LeaderEpoch
 	w.checkSuccessor(n, p.LeaderEpoch)
 	log := n.replica().Log()
 	end, start := int64(len(w.shadow.committed)), log.StartOffset()
@@ -269,7 +285,7 @@ func (w *World) checkLeader() {
 		return
 	}
 	for off := start; off < end; off++ {
-		if e := w.at(log, off); e != w.shadow.committed[off] {
+		if e := w.entryAt(log, off); e != w.shadow.committed[off] {
 			w.fail("I3: node %d leads epoch %d with %v at %d, %v is committed", n.id, p.LeaderEpoch, e, off, w.shadow.committed[off])
 		}
 	}
@@ -286,17 +302,18 @@ func (n *node) position(durability metadata.Durability) int64 {
 
 // checkEligible checks I8 and I9: every replica that the ISR rule may elect has everything, and the leader counts it.
 func (w *World) checkEligible() {
-	p := w.head()
+	p := w.partitionState()
 	if p.Rule.ElectBy() != metadata.RuleISR {
 		return
 	}
 	for _, id := range slices.Concat(p.ISR, p.ELR) {
 		n := w.node(id)
-		if !n.current() || n.replica() == nil || id == w.tier.behind {
+		if !n.isRegistered() || n.replica() == nil || id == w.tier.behind {
 			continue
 		}
 		if pos := n.position(p.Durability); pos < int64(len(w.shadow.committed)) {
-			w.fail("I8: node %d is in ISR %v or ELR %v with position %d, %d records are committed", id, p.ISR, p.ELR, pos, len(w.shadow.committed))
+			w.fail("I8: node %d is in ISR %v or ELR %v with position %d, %d records are committed",
+				id, p.ISR, p.ELR, pos, len(w.shadow.committed))
 		}
 	}
 	if p.Leader == metadata.NoNode || len(p.ISR) < int(p.MinISR) {
@@ -304,7 +321,7 @@ func (w *World) checkEligible() {
 	}
 	n := w.node(p.Leader)
 	l := n.leader()
-	if l == nil || l.Epoch() != p.LeaderEpoch || n.be != p.LeaderBrokerEpoch || len(l.Record().ISR) < int(l.Record().MinISR) {
+	if l == nil || l.Epoch() != p.LeaderEpoch || n.brokerEpoch != p.LeaderBrokerEpoch || len(l.Record().ISR) < int(l.Record().MinISR) {
 		return
 	}
 	counts := l.MaximalISR()
@@ -315,21 +332,21 @@ func (w *World) checkEligible() {
 	}
 }
 
-// checkHeld checks I10: under the quorum rule, if u replicas are untrusted or have lost their memory, at least W-u others hold
-// the whole committed log.
-func (w *World) checkHeld() {
-	p := w.head()
-	if p.Rule != metadata.RuleQuorum || len(p.NewReplicas) > 0 || p.LossEpoch > 0 && w.settling() {
+// checkQuorumHasCommitted checks I10: under the quorum rule, if u replicas are untrusted or have lost their memory, at least a majority
+// minus u hold the whole committed log.
+func (w *World) checkQuorumHasCommitted() {
+	p := w.partitionState()
+	if p.Rule != metadata.RuleQuorum || len(p.NewReplicas) > 0 || p.LossEpoch > 0 && w.hadUnsafeElection() {
 		return
 	}
 	holders, untrusted := 0, 0
 	for _, id := range p.Replicas {
 		n := w.node(id)
-		lossy := n.lost && p.Durability != metadata.DurabilityDisk || n.older
+		lossy := n.lostUnsynced && p.Durability != metadata.DurabilityDisk || n.hasOlderDisk
 		switch {
 		case lossy || !metadata.Trusted(p, id, w.image().Broker):
 			untrusted++
-		case n.end() >= int64(len(w.shadow.committed)):
+		case n.logEnd() >= int64(len(w.shadow.committed)):
 			holders++
 		}
 	}
@@ -339,24 +356,24 @@ func (w *World) checkHeld() {
 	}
 }
 
-// settling reports whether there was an unsafe election.
-func (w *World) settling() bool { return w.shadow.losses > 0 }
+// hadUnsafeElection reports whether there was an unsafe election.
+func (w *World) hadUnsafeElection() bool { return w.shadow.unsafeElections > 0 }
 
-// end returns a node's log end, also while it is down.
-func (n *node) end() int64 {
+// logEnd returns a node's log end, also while it is down.
+func (n *node) logEnd() int64 {
 	if p := n.replica(); p != nil {
 		return p.Log().EndOffset()
 	}
-	return n.claim.end
+	return n.atExit.end
 }
 
-// unsafeElected shortens the committed log to what the chosen leader has. The metadata has reported the loss.
-func (w *World) unsafeElected(event *metadata.Event) {
+// applyUnsafeElection shortens the committed log to what the chosen leader has. The metadata has reported the loss.
+func (w *World) applyUnsafeElection(event *metadata.Event) {
 	e := event.Unsafe
-	w.shadow.losses++
+	w.shadow.unsafeElections++
 	w.count("unsafe election")
 	if e.Forced {
-		w.shadow.givenUp = w.head().LossEpoch
+		w.shadow.givenUpBelowEpoch = w.partitionState().LossEpoch
 		w.count("given up by an operator")
 	}
 	n := w.node(e.Leader.ID)
@@ -368,11 +385,11 @@ func (w *World) unsafeElected(event *metadata.Event) {
 	start, end := l.StartOffset(), l.EndOffset()
 	keep := min(int64(len(w.shadow.committed)), end)
 	for off := start; off < keep; off++ {
-		if w.at(l, off) != w.shadow.committed[off] {
+		if w.entryAt(l, off) != w.shadow.committed[off] {
 			keep = off
 		}
 	}
-	keep = w.remoteWins(n, keep)
+	keep = w.survivingEnd(n, keep)
 	w.shadow.partial = w.shadow.partial || end < l.Compacted().Whole
 	w.reader = reader{}
 	w.note("unsafe election of node %d: %d of %d committed records stay", n.id, keep, len(w.shadow.committed))

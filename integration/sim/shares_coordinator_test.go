@@ -134,7 +134,7 @@ func (c *shareCoordinator) commitAll() {
 	}
 }
 
-// commitOldest checks invariant 4.
+// commitOldest commits the oldest batch, and checks that the start offset falls only by a reset or after data loss (invariant 4).
 func (c *shareCoordinator) commitOldest() shareBatch {
 	b := c.uncommitted[0]
 	c.uncommitted = c.uncommitted[1:]

@@ -16,48 +16,50 @@ import (
 // shareNode is a node of the share group simulation: a replica and, while it takes itself for the leader, a share-partition.
 type shareNode struct {
 	shareReplica
-	w    *shareWorld
-	id   int32
-	view metadata.Partition
+	w          *shareWorld
+	id         int32
+	knownState metadata.Partition
 
 	awaits *shareCall // the response to any other call is ignored
 
 	// Of the loaded share-partition.
 	p            *share.Partition // nil if there is none
 	stateEpoch   int32
-	locks        map[int64]time.Time // by offset, as the members were told
-	holders      map[int64]string    // of those locks
+	locks        map[int64]time.Time // by offset, as returned to the members
+	lockOwners   map[int64]string    // of those locks
 	unconfirmed  []unconfirmedAck
 	checkedBelow int64
 }
 
 type unconfirmedAck struct {
 	sequence int64
-	id       recordID
+	id       shareRecordID
 	kind     int8
 }
 
-// holding is what a member got in one response.
-type holding struct {
+// acquiredRecords is what a member got in one response.
+type acquiredRecords struct {
 	node    *shareNode
 	p       *share.Partition // that delivered it
 	member  string
 	first   int64
-	records []recordID
+	records []shareRecordID
 }
 
-func (n *shareNode) leads() bool { return n.view.Leader == n.id }
+func (n *shareNode) leads() bool { return n.knownState.Leader == n.id }
 
-func (n *shareNode) current() bool { return n.leads() && n.view.LeaderEpoch == n.w.head.LeaderEpoch }
-
-func (n *shareNode) key(id recordID) outcomeKey {
-	return outcomeKey{id, n.stateEpoch, n.view.LossEpoch}
+func (n *shareNode) current() bool {
+	return n.leads() && n.knownState.LeaderEpoch == n.w.partitionState.LeaderEpoch
 }
 
-func (n *shareNode) notice() {
-	if n.view.LeaderEpoch != n.w.head.LeaderEpoch {
+func (n *shareNode) key(id shareRecordID) outcomeKey {
+	return outcomeKey{id, n.stateEpoch, n.knownState.LossEpoch}
+}
+
+func (n *shareNode) applyMetadata() {
+	if n.knownState.LeaderEpoch != n.w.partitionState.LeaderEpoch {
 		n.drop()
-		n.view = *n.w.head
+		n.knownState = *n.w.partitionState
 	}
 }
 
@@ -83,7 +85,7 @@ func (n *shareNode) call() {
 	case !n.leads() || n.awaits != nil:
 		return
 	case n.p == nil:
-		reads := []group.ShareRead{{ID: n.w.id, LeaderEpoch: n.view.LeaderEpoch}}
+		reads := []group.ShareRead{{ID: n.w.id, LeaderEpoch: n.knownState.LeaderEpoch}}
 		n.awaits = &shareCall{node: n, request: group.NewShareReadRequest(shareGroupName, reads)}
 	case n.p.Dirty():
 		write := n.p.Write()
@@ -127,12 +129,12 @@ func (n *shareNode) load(stored group.ShareReadResult) {
 	if share.CoordinatorError(stored.Err) != nil {
 		return
 	}
-	p, err := share.Load(stored, &n.view, &n.shareReplica, w.settings)
+	p, err := share.Load(stored, &n.knownState, &n.shareReplica, w.settings)
 	if err != nil {
 		w.fail("failed to load: %v", err)
 	}
 	n.p, n.stateEpoch, n.locks, n.checkedBelow = p, stored.StateEpoch, map[int64]time.Time{}, 0
-	n.holders = map[int64]string{}
+	n.lockOwners = map[int64]string{}
 	start := p.Write().StartOffset
 	w.note("node %d loads %v and starts at %d", n.id, stored, start)
 	if start < stored.StartOffset {
@@ -153,7 +155,7 @@ func (n *shareNode) written(sequence int64, result *kerr.Error) {
 	n.confirm()
 }
 
-// confirm answers the acknowledgements that are committed.
+// confirm responds to the acknowledgements that are committed.
 func (n *shareNode) confirm() {
 	n.unconfirmed = slices.DeleteFunc(n.unconfirmed, func(a unconfirmedAck) bool {
 		if !n.p.Committed(a.sequence) {
@@ -189,17 +191,17 @@ func (n *shareNode) fetch() {
 	}
 	for _, a := range n.p.Acquire(w.now, claim, first, batches) {
 		w.note("node %d delivers %v to %s", n.id, a, claim.Member)
-		h := holding{node: n, p: n.p, member: claim.Member, first: a.First}
+		h := acquiredRecords{node: n, p: n.p, member: claim.Member, first: a.First}
 		for offset := a.First; offset < a.End; offset++ {
 			n.checkDelivery(offset, a.Deliveries)
-			n.holders[offset] = claim.Member
+			n.lockOwners[offset] = claim.Member
 			h.records = append(h.records, n.log[offset].id)
 		}
-		w.holdings = append(w.holdings, h)
+		w.acquired = append(w.acquired, h)
 	}
 }
 
-// checkDelivery checks invariants 2 and 3.
+// checkDelivery checks that a delivered record is neither finished (invariant 2) nor locked (invariant 3).
 func (n *shareNode) checkDelivery(offset int64, deliveries int16) {
 	w, id := n.w, n.log[offset].id
 	if n.current() && w.settled[n.key(id)] {
@@ -218,26 +220,26 @@ func (n *shareNode) checkDelivery(offset int64, deliveries int16) {
 	}
 }
 
-// acknowledge lets a member answer one of its responses. It may repeat that later, or never answer.
+// acknowledge lets a member acknowledge the records of one fetch. It may repeat that later, or never acknowledge them.
 func (w *shareWorld) acknowledge() {
-	if len(w.holdings) == 0 {
+	if len(w.acquired) == 0 {
 		return
 	}
-	i := w.rng.IntN(len(w.holdings))
-	h := w.holdings[i]
+	i := w.rng.IntN(len(w.acquired))
+	h := w.acquired[i]
 	if w.rng.IntN(6) > 0 {
-		w.holdings = slices.Delete(w.holdings, i, i+1)
+		w.acquired = slices.Delete(w.acquired, i, i+1)
 	}
 	types := make([]int8, len(h.records))
 	for i := range types {
 		types[i] = pick(w.rng, share.Accept, share.Accept, share.Accept, share.Accept, share.Release, share.Reject, share.Renew)
 	}
 	if w.rng.IntN(15) > 0 {
-		h.send(types)
+		h.acknowledge(types)
 	}
 }
 
-func (h holding) send(types []int8) {
+func (h acquiredRecords) acknowledge(types []int8) {
 	n, w := h.node, h.node.w
 	if n.p != h.p {
 		return
@@ -247,7 +249,7 @@ func (h holding) send(types []int8) {
 	sequence, err := n.p.Acknowledge(w.now, h.member, acks)
 	for i, kind := range types {
 		offset, id := h.first+int64(i), h.records[i]
-		held := n.holders[offset] == h.member && w.now.Before(n.locks[offset])
+		held := n.lockOwners[offset] == h.member && w.now.Before(n.locks[offset])
 		if !held && err == nil {
 			w.fail("the late acknowledgement of offset %d succeeds", offset)
 		}

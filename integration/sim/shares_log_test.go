@@ -10,7 +10,7 @@ import (
 // This file is the replicated partition of the share group simulation. The other simulations test replication itself.
 
 type loggedRecord struct {
-	id    recordID
+	id    shareRecordID
 	epoch int32
 }
 
@@ -52,7 +52,7 @@ func (w *shareWorld) produce() {
 	if leader := w.leader(); leader.current() {
 		for range 1 + w.rng.IntN(4) {
 			w.records++
-			leader.log = append(leader.log, loggedRecord{w.records, w.head.LeaderEpoch})
+			leader.log = append(leader.log, loggedRecord{w.records, w.partitionState.LeaderEpoch})
 		}
 	}
 }
@@ -61,7 +61,7 @@ func (w *shareWorld) produce() {
 func (w *shareWorld) replicate() {
 	leader := w.leader()
 	follower := w.nodes[(leader.id+pick[int32](w.rng, 1, 1, 1, 1, 1, 1, 1, 2))%3]
-	if !leader.current() || follower.view.LeaderEpoch != w.head.LeaderEpoch {
+	if !leader.current() || follower.knownState.LeaderEpoch != w.partitionState.LeaderEpoch {
 		return
 	}
 	follower.log = slices.Clone(leader.log)
@@ -95,13 +95,14 @@ func (w *shareWorld) electUnsafely() {
 		next.log = next.log[:max(next.logStart, int64(len(next.log))-w.rng.Int64N(12))]
 	}
 	next.highWatermark = int64(len(next.log))
-	w.head.LossEpoch = w.head.LeaderEpoch + 1
+	w.partitionState.LossEpoch = w.partitionState.LeaderEpoch + 1
 	w.makeLeader(next)
 }
 
 func (w *shareWorld) makeLeader(n *shareNode) {
-	w.head.Leader = n.id
-	w.head.LeaderEpoch++
-	n.notice() // a node stops serving an earlier epoch before its log changes
-	w.note("node %d leads epoch %d, loss epoch %d, high watermark %d", n.id, w.head.LeaderEpoch, w.head.LossEpoch, n.highWatermark)
+	w.partitionState.Leader = n.id
+	w.partitionState.LeaderEpoch++
+	n.applyMetadata() // a node stops serving an earlier epoch before its log changes
+	w.note("node %d leads epoch %d, loss epoch %d, high watermark %d",
+		n.id, w.partitionState.LeaderEpoch, w.partitionState.LossEpoch, n.highWatermark)
 }

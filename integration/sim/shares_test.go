@@ -48,7 +48,7 @@ func TestS190_ShareGroupsKeepTheirInvariants(t *testing.T) {
 		w := newShareWorld(t, seed, counts)
 		w.run()
 	}
-	t.Log("\n" + table(counts))
+	t.Log("\n" + formatCounts(counts))
 	if schedules < shareSchedules {
 		return
 	}
@@ -70,12 +70,12 @@ func TestShareScheduleDependsOnlyOnItsSeed(t *testing.T) {
 	}
 }
 
-// recordID identifies a record. Offsets do not: they are reused after data loss.
-type recordID int
+// shareRecordID identifies a record. Offsets do not: they are reused after data loss.
+type shareRecordID int
 
 // outcomeKey is a record during one state epoch and loss epoch. Either change permits another delivery.
 type outcomeKey struct {
-	id                    recordID
+	id                    shareRecordID
 	stateEpoch, lossEpoch int32
 }
 
@@ -92,26 +92,26 @@ type shareWorld struct {
 	counts map[string]int
 	trace  []traced
 
-	id       record.PartitionID
-	head     *metadata.Partition // the controller's, in the coordinator's image
-	settings metadata.ShareSettings
-	nodes    []*shareNode
-	shard    *shareCoordinator
-	network  []shareMessage
-	holdings []holding
-	records  recordID // produced so far
+	id             record.PartitionID
+	partitionState *metadata.Partition // the controller's, in the coordinator's image
+	settings       metadata.ShareSettings
+	nodes          []*shareNode
+	shard          *shareCoordinator
+	network        []shareMessage
+	acquired       []acquiredRecords
+	records        shareRecordID // produced so far
 
-	handled   map[recordID]bool   // accepted or dead-lettered
-	excused   map[recordID]bool   // deleted, or before the group's start
-	settled   map[outcomeKey]bool // must not be delivered again
-	rejected  map[outcomeKey]bool // and that was confirmed
-	delivered map[int32]bool      // state epochs in which a record was delivered
+	handled   map[shareRecordID]bool // accepted or dead-lettered
+	excused   map[shareRecordID]bool // deleted, or before the group's start
+	settled   map[outcomeKey]bool    // must not be delivered again
+	rejected  map[outcomeKey]bool    // and that was confirmed
+	delivered map[int32]bool         // state epochs in which a record was delivered
 }
 
 func newShareWorld(t *testing.T, seed uint64, counts map[string]int) *shareWorld {
 	w := &shareWorld{
 		t: t, seed: seed, rng: rand.New(rand.NewPCG(seed, 0x932)), now: time.Unix(1_700_000_000, 0), counts: counts,
-		handled: map[recordID]bool{}, excused: map[recordID]bool{}, settled: map[outcomeKey]bool{}, rejected: map[outcomeKey]bool{},
+		handled: map[shareRecordID]bool{}, excused: map[shareRecordID]bool{}, settled: map[outcomeKey]bool{}, rejected: map[outcomeKey]bool{},
 		delivered: map[int32]bool{},
 	}
 	w.settings = metadata.ShareSettings{
@@ -119,13 +119,13 @@ func newShareWorld(t *testing.T, seed uint64, counts map[string]int) *shareWorld
 		Backoff: pick(w.rng, 0, time.Second), BackoffMax: time.Minute, DeadLetterTopic: "dlq.jobs",
 		Reset: pick(w.rng, metadata.ShareResetEarliest, metadata.ShareResetLatest),
 	}
-	image := readable(1)
+	image := subscribedTopicImage(1)
 	for topic := range image.Topics() {
-		w.id, w.head = record.PartitionID{Topic: topic.ID}, topic.Partitions[0]
+		w.id, w.partitionState = record.PartitionID{Topic: topic.ID}, topic.Partitions[0]
 	}
-	w.head.Leader = 0
+	w.partitionState.Leader = 0
 	for id := range int32(3) {
-		w.nodes = append(w.nodes, &shareNode{w: w, id: id, view: *w.head})
+		w.nodes = append(w.nodes, &shareNode{w: w, id: id, knownState: *w.partitionState})
 	}
 	w.shard = &shareCoordinator{w: w, image: image, start: record.NoOffset}
 	w.shard.load()
@@ -147,7 +147,7 @@ func (w *shareWorld) fail(format string, args ...any) {
 		fmt.Sprintf(format, args...), w.seed, b.String())
 }
 
-func (w *shareWorld) leader() *shareNode { return w.nodes[w.head.Leader] }
+func (w *shareWorld) leader() *shareNode { return w.nodes[w.partitionState.Leader] }
 
 // anyLeader returns a node that takes itself for the leader, or else the one that has yet to learn that it is.
 func (w *shareWorld) anyLeader() *shareNode {
@@ -171,7 +171,7 @@ func (w *shareWorld) run() {
 	add(w.deliver, 50)
 	add(w.shard.commit, 15, 30)
 	add(func() { w.anyLeader().writeDeadLetters() }, 5)
-	add(func() { pick(w.rng, w.nodes...).notice() }, 3, 12)
+	add(func() { pick(w.rng, w.nodes...).applyMetadata() }, 3, 12)
 	add(w.advance, 1, 4)
 
 	add(w.loseMessage, 0, 2)
@@ -213,7 +213,8 @@ func (w *shareWorld) excuse(n *shareNode, below int64) {
 	}
 }
 
-// checkFinished checks invariants 1 and 5 against a snapshot of the current leader.
+// checkFinished checks in a snapshot of the current leader that every finished record was processed (invariant 1), and that every rejected
+// one has a dead letter (invariant 5).
 func (w *shareWorld) checkFinished(n *shareNode, s group.ShareSnapshot) {
 	check := func(first, end int64) {
 		if end > int64(len(n.log)) {
@@ -247,7 +248,7 @@ func (w *shareWorld) heal() {
 		w.shard.commit()
 	}
 	for _, n := range w.nodes {
-		n.notice()
+		n.applyMetadata()
 	}
 	leader := w.leader()
 	leader.timeOut()
@@ -262,10 +263,10 @@ func (w *shareWorld) heal() {
 			w.checkFinished(leader, leader.p.Write().ShareSnapshot)
 			return
 		}
-		w.holdings = nil
+		w.acquired = nil
 		leader.fetch()
-		for _, h := range w.holdings {
-			h.send(slices.Repeat([]int8{share.Accept}, len(h.records)))
+		for _, h := range w.acquired {
+			h.acknowledge(slices.Repeat([]int8{share.Accept}, len(h.records)))
 		}
 		leader.writeDeadLetters()
 	}

@@ -44,7 +44,7 @@ func profiles(t *testing.T) []Profile {
 // fixedSchedules is how many schedules of each profile run if no time is given.
 const fixedSchedules = 50
 
-// TestRandomSchedulesKeepTheInvariants runs schedules of all profiles in turns until its time is over. It fails if an event
+// TestRandomSchedulesKeepTheInvariants runs schedules of all profiles round-robin until its time is over. It fails if an event
 // that a profile is meant for never happened: such a run proves nothing.
 func TestRandomSchedulesKeepTheInvariants(t *testing.T) {
 	ps := profiles(t)
@@ -52,8 +52,9 @@ func TestRandomSchedulesKeepTheInvariants(t *testing.T) {
 		for _, p := range ps {
 			p.cut(*stepsFlag)
 			counts := map[string]int{}
-			r := watched(*seedFlag, p, counts)
-			t.Logf("profile %s, seed %d: %d steps\n%s\n%s", p.Name, *seedFlag, r.Steps, strings.Join(squeeze(r.Trace), "\n"), table(counts))
+			r := runWithTimeout(*seedFlag, p, counts)
+			t.Logf("profile %s, seed %d: %d steps\n%s\n%s",
+				p.Name, *seedFlag, r.Steps, strings.Join(dropRepeatedLines(r.Trace), "\n"), formatCounts(counts))
 			if r.Fault != "" {
 				t.Errorf("profile %s, seed %d: %s", p.Name, *seedFlag, r.Fault)
 			}
@@ -75,7 +76,7 @@ func TestRandomSchedulesKeepTheInvariants(t *testing.T) {
 	for k := uint64(0); schedules < most && (*forFlag == 0 || time.Since(began) < *forFlag || schedules < len(ps)); k++ {
 		i := int(k % uint64(len(ps)))
 		p, seed := ps[i], first+k
-		r := watched(seed, p, counts[i])
+		r := runWithTimeout(seed, p, counts[i])
 		schedules++
 		steps += r.Steps + 1
 		if r.Fault != "" {
@@ -83,13 +84,14 @@ func TestRandomSchedulesKeepTheInvariants(t *testing.T) {
 			if os.Getenv(mutantVariable) == "" {
 				r, n = shorten(seed, p, r)
 			}
-			t.Fatalf("%s\nrepeat with: make sim SEED=%d PROFILE=%q STEPS=%d\n%s", r.Fault, seed, p.Name, n, strings.Join(squeeze(r.Trace), "\n"))
+			t.Fatalf("%s\nrepeat with: make sim SEED=%d PROFILE=%q STEPS=%d\n%s",
+				r.Fault, seed, p.Name, n, strings.Join(dropRepeatedLines(r.Trace), "\n"))
 		}
 	}
 	took := time.Since(began)
 	t.Logf("%d schedules, %d steps before the heal, %.0f steps a second", schedules, steps, float64(steps)/took.Seconds())
 	for i, p := range ps {
-		t.Logf("profile %s\n%s", p.Name, table(counts[i]))
+		t.Logf("profile %s\n%s", p.Name, formatCounts(counts[i]))
 		if schedules < 30*len(ps) || os.Getenv(mutantVariable) != "" {
 			continue
 		}
@@ -104,7 +106,7 @@ func requireExpected(t *testing.T, p Profile, first uint64, counts map[string]in
 	seed := first
 	for _, class := range p.Expect {
 		for ; counts[class] == 0 && seed < first+extraSchedules; seed++ {
-			if r := watched(seed, p, counts); r.Fault != "" {
+			if r := runWithTimeout(seed, p, counts); r.Fault != "" {
 				t.Fatalf("%s\nrepeat with: make sim SEED=%d PROFILE=%q STEPS=%d", r.Fault, seed, p.Name, r.Steps+1)
 			}
 		}
@@ -117,8 +119,8 @@ func requireExpected(t *testing.T, p Profile, first uint64, counts map[string]in
 // scheduleMax is far more than any schedule takes.
 const scheduleMax = 30 * time.Second
 
-// watched is Run with a time limit. A schedule that hangs ends the process, which prints the seed and all goroutines.
-func watched(seed uint64, p Profile, counts map[string]int) Result {
+// runWithTimeout is Run with a time limit. A schedule that hangs ends the process, which prints the seed and all goroutines.
+func runWithTimeout(seed uint64, p Profile, counts map[string]int) Result {
 	t := time.AfterFunc(scheduleMax, func() {
 		all := make([]byte, 1<<20)
 		fmt.Printf("HANGS after %v: profile %q, seed %d\n%s\n", scheduleMax, p.Name, seed, all[:runtime.Stack(all, true)])
@@ -146,7 +148,7 @@ func shorten(seed uint64, p Profile, broken Result) (Result, int) {
 		mid := (lo + hi) / 2
 		short := p
 		short.Steps = mid
-		if r := watched(seed, short, map[string]int{}); r.Fault != "" {
+		if r := runWithTimeout(seed, short, map[string]int{}); r.Fault != "" {
 			hi, best = mid, r
 		} else {
 			lo = mid + 1
@@ -155,8 +157,8 @@ func shorten(seed uint64, p Profile, broken Result) (Result, int) {
 	return best, hi
 }
 
-// squeeze drops repeated lines of a trace.
-func squeeze(trace []string) (out []string) {
+// dropRepeatedLines drops repeated lines of a trace.
+func dropRepeatedLines(trace []string) (out []string) {
 	seen := map[string]int{}
 	for _, l := range trace {
 		if seen[l]++; seen[l] <= 3 {
@@ -166,7 +168,7 @@ func squeeze(trace []string) (out []string) {
 	return out
 }
 
-func table(counts map[string]int) string {
+func formatCounts(counts map[string]int) string {
 	var b strings.Builder
 	for _, k := range slices.Sorted(maps.Keys(counts)) {
 		fmt.Fprintf(&b, "  %-28s %d\n", k, counts[k])
@@ -212,7 +214,7 @@ func TestSchedulesThatOnceFailed(t *testing.T) {
 		if i < 0 {
 			t.Fatalf("no profile %q", c.profile)
 		}
-		if r := watched(c.seed, all[i], map[string]int{}); r.Fault != "" {
+		if r := runWithTimeout(c.seed, all[i], map[string]int{}); r.Fault != "" {
 			t.Errorf("profile %s, seed %d (%s): %s", c.profile, c.seed, c.why, r.Fault)
 		}
 	}
@@ -223,7 +225,7 @@ func TestOneSeedGivesOneSchedule(t *testing.T) {
 	for i, p := range append(Profiles(), Profile{Name: "swarm"}) {
 		for seed := uint64(1); seed <= 4; seed++ {
 			first, second := map[string]int{}, map[string]int{}
-			a, b := watched(seed+uint64(10*i), p, first), watched(seed+uint64(10*i), p, second)
+			a, b := runWithTimeout(seed+uint64(10*i), p, first), runWithTimeout(seed+uint64(10*i), p, second)
 			if !slices.Equal(a.Trace, b.Trace) || !maps.Equal(first, second) {
 				t.Fatalf("profile %s, seed %d: two runs differ", p.Name, seed+uint64(10*i))
 			}

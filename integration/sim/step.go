@@ -19,7 +19,7 @@ type actionSampler struct {
 	sum     int
 }
 
-func newWheel(weights map[Action]int) actionSampler {
+func newActionSampler(weights map[Action]int) actionSampler {
 	var w actionSampler
 	for _, a := range slices.Sorted(maps.Keys(weights)) {
 		w.sum += weights[a]
@@ -35,10 +35,10 @@ func (w *actionSampler) draw(n int) Action {
 
 // step runs one action at a random node.
 func (w *World) step(a Action) {
-	n := w.any()
+	n := w.randomNode()
 	switch a {
 	case Produce:
-		w.produce(n)
+		w.produceRandom(n)
 	case Ask:
 		w.sendFetches(n)
 	case Deliver:
@@ -55,7 +55,7 @@ func (w *World) step(a Action) {
 		w.now = w.now.Add(time.Duration(w.rng.IntN(7000)) * time.Millisecond)
 		n.tick()
 	case Control:
-		w.control()
+		w.reconcile()
 	case Fence:
 		w.fence(n)
 	case Unfence:
@@ -87,12 +87,12 @@ func (w *World) step(a Action) {
 	case upload, download, retain, toggleStore, toggleTiered, progress, straggle, outage:
 		w.stepTier(a, n)
 	case Clean:
-		w.clean(n)
+		w.compact(n)
 	case Read:
 		if w.Profile.imports {
 			w.readImported(n)
 		} else {
-			w.read(n)
+			w.consumeRandom(n)
 		}
 	case importBatches, claimImport, promoteImport, importStart:
 		w.stepImport(a, n)
@@ -142,7 +142,7 @@ func (w *World) step(a Action) {
 			}
 		}
 	default:
-		w.begin(string(a))
+		w.beginAdminChange(string(a))
 	}
 }
 
@@ -190,7 +190,7 @@ func (n *node) rot() {
 			}
 			size, err := h.Size()
 			if err == nil && size > 0 {
-				at, b := w.covered(h, size), []byte{0}
+				at, b := w.randomChecksummedByte(h, size), []byte{0}
 				if at < 0 {
 					at, b = 0, nil
 				}
@@ -210,10 +210,10 @@ func (n *node) rot() {
 	}
 }
 
-// covered draws a byte of a segment that a checksum covers, or returns -1. Offset, length and leader epoch of a batch have no
+// randomChecksummedByte draws a byte of a segment that a checksum covers, or returns -1. Offset, length and leader epoch of a batch have no
 // checksum, in Kafka as here, so a flip there is only found if it contradicts its surroundings. Batches are found by their
 // lengths, which never rot.
-func (w *World) covered(f vfs.File, size int64) int64 {
+func (w *World) randomChecksummedByte(f vfs.File, size int64) int64 {
 	const fromMagic = 16
 	var starts, ends []int64
 	head := make([]byte, record.LogOverhead)
@@ -235,9 +235,9 @@ func (w *World) covered(f vfs.File, size int64) int64 {
 	return starts[i] + fromMagic + w.rng.Int64N(ends[i]-starts[i]-fromMagic)
 }
 
-// brief describes the record in one line.
-func (w *World) brief() string {
-	p := w.head()
+// describePartition describes the partition's state in one line.
+func (w *World) describePartition() string {
+	p := w.partitionState()
 	var b strings.Builder
 	add := func(format string, a ...any) { b.WriteString(sprintf(format, a...)) }
 	add("e%d/%d leader %d isr %v", p.LeaderEpoch, p.PartitionEpoch, p.Leader, p.ISR)

@@ -9,7 +9,8 @@ import (
 )
 
 // In half of the random schedules of every profile the followers are distant: each keeps several fetches in flight, and its leader
-// streams. A fetch then moves in three steps, each in the order of its connection: it arrives, it is answered, and the response arrives.
+// streams. A fetch then moves in three steps, each in the order of its connection: it arrives, the leader responds, and the response
+// arrives.
 
 // streamPieceBytes is the window of a stream in those schedules: a few batches.
 const streamPieceBytes = 200
@@ -20,15 +21,15 @@ var roundTrips = []time.Duration{0, time.Millisecond, time.Millisecond, 2 * time
 // streamsIn decides by the seed alone, without a draw from the schedule's generator.
 func streamsIn(seed uint64) bool { return rand.New(rand.NewPCG(seed, 0x57)).IntN(2) == 0 }
 
-// fetchLimit returns how many fetches a node may have in flight to a leader. Now and then its distance changes.
-func (w *World) fetchLimit(n *node, leader int32) int {
+// maxFetchesInFlight returns how many fetches a node may have in flight to a leader. Now and then its distance changes.
+func (w *World) maxFetchesInFlight(n *node, leader int32) int {
 	if !w.streams {
 		return 1
 	}
 	if _, drawn := w.distances[n.id]; !drawn || w.chance(2) {
 		w.distances[n.id] = pick(w.rng, roundTrips...)
 	}
-	limit := n.m.SetRoundTrip(leader, w.distances[n.id])
+	limit := n.replicas.SetRoundTrip(leader, w.distances[n.id])
 	if w.healing { // it delivers everything before the next fetch, and the network must not overflow
 		return min(limit, 2)
 	}
@@ -44,14 +45,14 @@ func (w *World) oneLostIn(m *message) int {
 }
 
 // uses reports whether f is in flight on the open connection between two processes.
-func (f *fetch) uses(from *node, be int64, to *node) bool {
-	return f != nil && !f.broken && f.from == from && f.be == be && f.to == to
+func (f *fetch) uses(from *node, brokerEpoch int64, to *node) bool {
+	return f != nil && !f.broken && f.from == from && f.brokerEpoch == brokerEpoch && f.to == to
 }
 
 // The stages of a fetch.
 const (
 	requestInFlight = iota
-	heldByLeader
+	delayedAtLeader
 	responseInFlight
 )
 
@@ -60,7 +61,7 @@ func (f *fetch) stage() int {
 	case f.resp != nil:
 		return responseInFlight
 	case f.pending != nil:
-		return heldByLeader
+		return delayedAtLeader
 	}
 	return requestInFlight
 }
@@ -71,22 +72,26 @@ func (w *World) firstInStage(i int) int {
 	if f.broken {
 		return i
 	}
-	return slices.IndexFunc(w.net, func(m *message) bool { return m.fetch.uses(f.from, f.be, f.to) && m.fetch.stage() == f.stage() })
+	return slices.IndexFunc(w.net, func(m *message) bool {
+		return m.fetch.uses(f.from, f.brokerEpoch, f.to) && m.fetch.stage() == f.stage()
+	})
 }
 
-// behindHeld reports whether the leader holds an earlier fetch of the same connection as the one at i.
-func (w *World) behindHeld(i int) bool {
+// behindDelayedFetch reports whether the leader holds an earlier fetch of the same connection as the one at i.
+func (w *World) behindDelayedFetch(i int) bool {
 	f := w.net[i].fetch
-	return slices.ContainsFunc(w.net[:i], func(m *message) bool { return m.fetch.uses(f.from, f.be, f.to) && m.fetch.stage() == heldByLeader })
+	return slices.ContainsFunc(w.net[:i], func(m *message) bool {
+		return m.fetch.uses(f.from, f.brokerEpoch, f.to) && m.fetch.stage() == delayedAtLeader
+	})
 }
 
 // closeConnection ends the connection of a node to a leader, with all fetches in flight.
-func (w *World) closeConnection(from *node, be int64, to *node) {
-	if from.up() && from.be == be {
-		from.m.Break(to.id)
+func (w *World) closeConnection(from *node, brokerEpoch int64, to *node) {
+	if from.up() && from.brokerEpoch == brokerEpoch {
+		from.replicas.Break(to.id)
 	}
 	for _, m := range w.net {
-		if m.fetch.uses(from, be, to) {
+		if m.fetch.uses(from, brokerEpoch, to) {
 			m.fetch.broken = true
 		}
 	}
@@ -94,7 +99,7 @@ func (w *World) closeConnection(from *node, be int64, to *node) {
 
 // continuesStream reports whether a response has records of a stream although its request carried no position.
 func continuesStream(f *fetch) bool {
-	if len(f.x.Request.Topics) > 0 || len(f.resp.Topics) == 0 {
+	if len(f.step.Request.Topics) > 0 || len(f.resp.Topics) == 0 {
 		return false
 	}
 	entry := &f.resp.Topics[0].Partitions[0]

@@ -38,15 +38,15 @@ var errStoreDown = errors.New("the store is down")
 type tier struct {
 	objects   map[string]*object
 	manifests map[string][]string // keys of objects, by offset
-	names     int
+	lastKey   int
 	down      bool
 	straggler int32 // see straggle; 0: none
 
 	localBytes int64 // local.retention.bytes
 
-	deleted    int64          // the log start offset may be this high: a client or disabling asked for it
+	deleted    int64          // the log start offset may be this high: a client or disabling requested it
 	start      int64          // the last log start offset in the metadata, until an unsafe election without a remote log
-	idempotent map[int]bool   // names of the idempotent producer's records
+	idempotent map[int]bool   // ids of the idempotent producer's records
 	ends       map[int64]bool // every remote end offset so far
 	behind     int32          // chosen by an unsafe election, and has not restarted at the remote end yet; 0: none
 }
@@ -63,7 +63,7 @@ func (o *object) end() int64 { return o.base + int64(len(o.entries)) }
 
 func tieringProfile() Profile {
 	return Profile{Name: "tiering", Nodes: 4, Replicas: 3, Steps: 400, tiered: true,
-		Weights: with(map[Action]int{progress: 100, straggle: 12, outage: 8, upload: 50, download: 30, retain: 50, toggleStore: 10,
+		Weights: baseWeightsWith(map[Action]int{progress: 100, straggle: 12, outage: 8, upload: 50, download: 30, retain: 50, toggleStore: 10,
 			toggleTiered: 10, RaiseStart: 10, Move: 8, Cancel: 1, Lag: 6, Election: 4, Fence: 6, Kill: 5, Power: 5, Stop: 1, Fail: 2}),
 		Expect: []string{"uploaded", "objects deleted", "deleted locally", "snapshot read", "store down", "leader restarts",
 			"remote change rejected", "log start moves the remote end", "tiering enabled",
@@ -101,23 +101,23 @@ func (w *World) stepTier(a Action, n *node) {
 	case download:
 		n.download()
 	case retain:
-		n.retain()
+		n.applyRetention()
 	case progress:
 		w.progress()
 	case straggle:
-		w.tier.straggler = pick(w.rng, n.id, max(0, w.head().Leader), 0)
-		w.produce(w.node(max(1, w.tier.straggler))) // a leader keeps records that nobody else gets
+		w.tier.straggler = pick(w.rng, n.id, max(0, w.partitionState().Leader), 0)
+		w.produceRandom(w.node(max(1, w.tier.straggler))) // a leader keeps records that nobody else gets
 		if w.tier.straggler != 0 {
 			w.fence(w.node(w.tier.straggler))
 		}
 	case outage:
-		w.outage(w.node(cmp.Or(w.tier.straggler, n.id)))
+		w.electSoleSurvivor(w.node(cmp.Or(w.tier.straggler, n.id)))
 	case toggleStore:
 		w.tier.down = !w.tier.down && w.rng.IntN(2) == 0
 	case toggleTiered:
 		if enable := w.remote() == nil; enable || w.rng.IntN(4) == 0 {
 			change := metadata.TopicConfigChange{Topic: w.id.Topic, Set: tieringConfigs(enable)}
-			w.send(&message{what: string(a), cmd: &metadata.AlterTopicConfigs{Topics: []metadata.TopicConfigChange{change}}})
+			w.send(&message{kind: string(a), cmd: &metadata.AlterTopicConfigs{Topics: []metadata.TopicConfigChange{change}}})
 		}
 	}
 }
@@ -130,7 +130,7 @@ func (w *World) progress() {
 			continue
 		}
 		tasks := []func(*node){
-			func(n *node) { n.replay(len(w.images)) }, w.unfence, w.produce, w.sendFetches, (*node).flush, w.upload, (*node).retain,
+			func(n *node) { n.replay(len(w.images)) }, w.unfence, w.produceRandom, w.sendFetches, (*node).flush, w.upload, (*node).applyRetention,
 			(*node).download, (*node).tick,
 		}
 		for _, task := range tasks {
@@ -141,11 +141,11 @@ func (w *World) progress() {
 		}
 		w.drain()
 	}
-	w.control()
+	w.reconcile()
 }
 
-// outage makes an operator elect a node, whatever its log lacks.
-func (w *World) outage(survivor *node) {
+// electSoleSurvivor makes an operator elect a node, whatever its log lacks.
+func (w *World) electSoleSurvivor(survivor *node) {
 	for _, n := range w.nodes {
 		if n != survivor {
 			w.fence(n)
@@ -154,11 +154,11 @@ func (w *World) outage(survivor *node) {
 	w.tier.straggler = 0
 	survivor.replay(len(w.images))
 	w.unfence(survivor)
-	w.forces(survivor.id)
+	w.requestUncleanElection(survivor.id)
 	for range 3 {
 		w.check()
 		survivor.replay(len(w.images))
-		w.control()
+		w.reconcile()
 		w.drain()
 	}
 }
@@ -168,7 +168,7 @@ func (w *World) upload(n *node) {
 	if !n.up() || w.tier.down || n.committing() {
 		return
 	}
-	from, err := n.m.TieredLeader(w.id)
+	from, err := n.replicas.TieredLeader(w.id)
 	if err != nil || from.Remote.Disabling {
 		return
 	}
@@ -181,8 +181,8 @@ func (w *World) upload(n *node) {
 	}
 	o := w.readObject(from)
 	if o == nil {
-		if t := w.undecided(); t != nil && !w.Profile.Scripted && !n.replica().Paused() && w.rng.IntN(4) == 0 {
-			w.finish(n, t) // or a lost marker would stop all uploads
+		if t := w.openTxn(); t != nil && !w.Profile.Scripted && !n.replica().Paused() && w.rng.IntN(4) == 0 {
+			w.writeTxnMarker(n, t) // or a lost marker would stop all uploads
 		}
 		return
 	}
@@ -229,7 +229,7 @@ func (w *World) readObject(from replica.TieredLeader) *object {
 		}
 		o := &object{base: base, snapshot: snapshot}
 		for offset := base; offset < end; offset++ {
-			o.entries = append(o.entries, w.at(from.Log, offset))
+			o.entries = append(o.entries, w.entryAt(from.Log, offset))
 			batch, err := from.Log.Supply(logstore.BatchQuery{From: offset, End: offset + 1, Epoch: from.Log.EpochAt(offset)})
 			if err != nil {
 				return nil
@@ -242,8 +242,8 @@ func (w *World) readObject(from replica.TieredLeader) *object {
 }
 
 func (w *World) newKey() string {
-	w.tier.names++
-	return fmt.Sprint("key-", w.tier.names)
+	w.tier.lastKey++
+	return fmt.Sprint("key-", w.tier.lastKey)
 }
 
 // commitManifest stores a list of objects and proposes it.
@@ -256,7 +256,7 @@ func (w *World) commitManifest(n *node, from replica.TieredLeader, keys []string
 			m.OldestEnd = oldest.end()
 		}
 	}
-	n.commit, _ = n.m.ProposeManifest(w.id, from, end, endEpoch, m) // nil if it is refused at once
+	n.commit, _ = n.replicas.ProposeManifest(w.id, from, end, endEpoch, m) // nil if it is refused at once
 	n.sendSessionUpdates()
 }
 
@@ -289,12 +289,12 @@ func (w *World) remoteBatches(_ context.Context, _ record.PartitionID, remote *m
 }
 
 func (n *node) download() {
-	for n.up() && n.m.DownloadStep() {
+	for n.up() && n.replicas.DownloadStep() {
 	}
 }
 
-// retain runs the log directory's periodic work, which includes local retention.
-func (n *node) retain() {
+// applyRetention runs the log directory's periodic work, which includes local retention.
+func (n *node) applyRetention() {
 	p := n.replica()
 	if p == nil {
 		return

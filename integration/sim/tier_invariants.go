@@ -46,24 +46,24 @@ func (w *World) checkRemoteChange(old, r *metadata.RemoteLog) {
 	}
 }
 
-// checkUploadedTransactions checks R5.
+// checkUploadedTransactions checks that the marker of every uploaded transaction is committed (R5).
 func (w *World) checkUploadedTransactions(o *object) {
 	if o == nil || o.end() > int64(len(w.shadow.committed)) {
 		w.fail("R2: an object is missing or has records that are not committed")
 	}
 	for i, e := range o.entries {
-		t, offset := w.txns.of(e.name), o.base+int64(i)
+		t, offset := w.txns.of(e.recordID), o.base+int64(i)
 		if t == nil {
 			continue
 		}
 		w.count("transaction uploaded")
-		if !slices.ContainsFunc(w.shadow.committed[offset:], func(e entry) bool { return e.name == t.marker() }) {
+		if !slices.ContainsFunc(w.shadow.committed[offset:], func(e entry) bool { return e.recordID == t.marker() }) {
 			w.fail("R5: offset %d is uploaded before the marker of its transaction is committed", offset)
 		}
 	}
 }
 
-// checkTier checks R1 to R4 between two steps.
+// checkTier checks the objects, the replicas' log start offsets and the leader between two steps (R1 to R4).
 func (w *World) checkTier() {
 	if !w.Profile.tiered {
 		return
@@ -79,19 +79,19 @@ func (w *World) checkTier() {
 			continue
 		}
 		// A replica that a reassignment has removed may lag so far that it still applies local retention.
-		if member := w.head().Member(n.id); member == nil || p.Record() == nil || p.Record().Member(n.id).JoinPE != member.JoinPE {
+		if member := w.partitionState().Member(n.id); member == nil || p.Record() == nil || p.Record().Member(n.id).JoinPE != member.JoinPE {
 			continue
 		}
 		if start := p.Log().StartOffset(); start > deletable {
 			w.fail("R1: node %d has deleted up to %d, but only records below %d are uploaded or may go", n.id, start, deletable)
 		}
-		if l := p.Leader(); l != nil && l.Epoch() == w.head().LeaderEpoch && n.current() {
+		if l := p.Leader(); l != nil && l.Epoch() == w.partitionState().LeaderEpoch && n.isRegistered() {
 			w.checkTieredLeader(n, r)
 		}
 	}
 }
 
-// checkObjects checks R2 and R3.
+// checkObjects checks that the remote log's objects exist, are contiguous and hold the committed records (R2, R3).
 func (w *World) checkObjects(r *metadata.RemoteLog) {
 	at := r.Start
 	for _, key := range w.tier.manifests[r.Key] {
@@ -131,14 +131,14 @@ func (w *World) checkTieredLeader(n *node, r *metadata.RemoteLog) {
 	}
 	knows := slices.ContainsFunc(log.Producers(), func(p logstore.ProducerInfo) bool { return p.ProducerID == idemProducer })
 	for offset := max(start, r.Start); offset < min(log.StartOffset(), r.End) && !r.Disabling && !knows; offset++ {
-		if e := w.shadow.committed[offset]; w.tier.idempotent[e.name] && e.epoch >= r.FirstEpoch {
+		if e := w.shadow.committed[offset]; w.tier.idempotent[e.recordID] && e.epoch >= r.FirstEpoch {
 			w.fail("R4: node %d does not know the producer of offset %d", n.id, offset)
 		}
 	}
 }
 
-// remoteWins returns how many committed records stay after an unsafe election of a node that has the first keep of them.
-func (w *World) remoteWins(n *node, keep int64) int64 {
+// survivingEnd returns how many committed records stay after an unsafe election of a node that has the first keep of them.
+func (w *World) survivingEnd(n *node, keep int64) int64 {
 	r := w.remote()
 	w.tier.behind = 0
 	if r == nil {
@@ -150,7 +150,7 @@ func (w *World) remoteWins(n *node, keep int64) int64 {
 	}
 	w.tier.behind = n.id
 	w.count("leader restarts")
-	if n.end() >= r.End {
+	if n.logEnd() >= r.End {
 		w.count("leader restarts from a divergent log")
 	}
 	return r.End
@@ -158,39 +158,41 @@ func (w *World) remoteWins(n *node, keep int64) int64 {
 
 // restartedAtRemoteEnd reports whether a log may have restarted after an unsafe election, which lowers its high watermark.
 func (w *World) restartedAtRemoteEnd(l *logstore.Log) bool {
-	return w.shadow.losses > 0 && w.tier.ends[l.StartOffset()]
+	return w.shadow.unsafeElections > 0 && w.tier.ends[l.StartOffset()]
 }
 
 // tierSettled reports whether disabling has ended, unless it waits for a node that stays down.
 func (w *World) tierSettled() bool {
 	r := w.remote()
-	waits := slices.ContainsFunc(w.head().Replicas, func(id int32) bool { return !w.node(id).up() })
+	waits := slices.ContainsFunc(w.partitionState().Replicas, func(id int32) bool { return !w.node(id).up() })
 	return r == nil || !r.Disabling || waits
 }
 
 // compareTiered checks at the end that the replicas hold the committed log, and that no record in it is there twice.
 func (w *World) compareTiered() {
 	committed := w.shadow.committed
-	for _, id := range w.head().Replicas {
+	for _, id := range w.partitionState().Replicas {
 		p := w.node(id).replica()
 		if p == nil {
 			continue
 		}
 		start := p.Log().StartOffset()
-		have, err := read(p.Log(), start, p.Log().EndOffset())
+		have, err := readEntries(p.Log(), start, p.Log().EndOffset())
 		if err != nil {
 			w.fail("node %d cannot read its log: %v", id, err)
 		}
-		same := func(have, want entry) bool { return have.epoch == want.epoch && have.name == max(want.name, -1) } // read names no marker
+		same := func(have, want entry) bool {
+			return have.epoch == want.epoch && have.recordID == max(want.recordID, -1)
+		} // readEntries gives transaction markers no record id
 		if start > int64(len(committed)) || !slices.EqualFunc(have, committed[start:], same) {
-			w.fail("I4: node %d has %v from %d on, committed is %v", id, have, start, committed)
+			w.fail("I4, log matching: node %d has %v from %d on, committed is %v", id, have, start, committed)
 		}
 	}
 	seen := map[int]bool{}
 	for _, e := range committed[min(w.tier.deleted, int64(len(committed))):] {
-		if e.name >= 0 && seen[e.name] {
-			w.fail("record %d is there twice", e.name)
+		if e.recordID >= 0 && seen[e.recordID] {
+			w.fail("record %d is there twice", e.recordID)
 		}
-		seen[e.name] = true
+		seen[e.recordID] = true
 	}
 }

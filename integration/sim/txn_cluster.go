@@ -79,7 +79,7 @@ func (c *txnCluster) refreshImage() {
 		return
 	}
 	for _, d := range c.data {
-		*c.image.Partition(d.id) = *d.head()
+		*c.image.Partition(d.id) = *d.partitionState()
 	}
 }
 
@@ -99,7 +99,7 @@ func (c *txnCluster) send(what string, deliver func()) {
 	}
 }
 
-func (c *txnCluster) take(i int) *rpc {
+func (c *txnCluster) takeMessage(i int) *rpc {
 	m := c.net[i]
 	c.net = slices.Delete(c.net, i, i+1)
 	return m
@@ -123,16 +123,16 @@ func (c *txnCluster) runHealthy(dead map[*World][]int32) {
 		c.resolveDue(d)
 	}
 	for len(c.net) > 0 {
-		c.deliver(c.take(0))
+		c.deliver(c.takeMessage(0))
 	}
 }
 
 // runCallbacks reports leadership changes and committed appends on every node that does not lag.
 func (w *World) runCallbacks() {
 	for _, n := range w.nodes {
-		for n.up() && (n.lag != oldLeadership || w.healing) && n.m.CallStep() {
+		for n.up() && (n.lag != oldLeadership || w.healing) && n.replicas.CallStep() {
 		}
-		n.work()
+		n.runCoordinator()
 	}
 	w.check()
 }

@@ -27,7 +27,7 @@ type txnShard struct {
 type txnLog struct{ *groupLog }
 
 func (l txnLog) Replay(_ context.Context, id record.PartitionID, epoch int32, f func(*record.Header, []byte) error) error {
-	err := l.n.m.Replay(expired, id, epoch, f)
+	err := l.n.replicas.Replay(expired, id, epoch, f)
 	if err == nil {
 		l.n.w.count("transactions loaded")
 	}
@@ -49,8 +49,8 @@ func (c *txnCluster) onLeadership(n *node, l replica.Leadership) {
 		return
 	}
 	c.refreshImage()
-	s := &txnShard{log: txnLog{&groupLog{n, n.be}}}
-	opt := &coordinator.TransactionOptions{Options: c.state.coordination(n).opt, Txn: c.options}
+	s := &txnShard{log: txnLog{&groupLog{n, n.brokerEpoch}}}
+	opt := &coordinator.TransactionOptions{Options: c.state.newGroupCoordinator(n).opt, Txn: c.options}
 	opt.Log, opt.Image = s.log, func() *metadata.Image { return c.image }
 	s.TransactionShard = coordinator.NewTransactionShard(opt, l.Partition, l.Epoch,
 		func() (int64, bool) { c.nextProducerID++; return c.nextProducerID, true },
@@ -78,7 +78,7 @@ func (c *txnCluster) storeIdleProducer(id string, epoch int16) {
 	}
 	value.ProducerEpoch = epoch
 	batch := record.NewBatch(0, record.NewRecord{Timestamp: epochMilli, Key: r.Key, Value: value.AppendTo(nil)})
-	if err := n.m.Append(expired, w.id, w.head().LeaderEpoch, batch, func(error) {}); err != nil {
+	if err := n.replicas.Append(expired, w.id, w.partitionState().LeaderEpoch, batch, func(error) {}); err != nil {
 		w.fail("store a producer: %v", err)
 	}
 }
@@ -100,8 +100,8 @@ func (c *txnCluster) stepShards() {
 	c.state.check()
 }
 
-// post hands a request that has arrived to any coordinator, and sends the response.
-func (c *txnCluster) post(what string, req kmsg.Request, respond func(kmsg.Response, error)) {
+// sendToCoordinator hands a request that has arrived to any coordinator, and sends the response.
+func (c *txnCluster) sendToCoordinator(what string, req kmsg.Request, respond func(kmsg.Response, error)) {
 	if shards := c.servingShards(); len(shards) > 0 {
 		pick(c.rng, shards...).Post(req, func() bool { return false }, func(resp kmsg.Response) {
 			code := errorCode(resp)

@@ -46,7 +46,7 @@ func (t *transaction) String() string {
 type txnRecord struct {
 	txn       *transaction
 	partition *txnPartition
-	name      int
+	recordID  int
 	sequence  int32
 	acks      int16
 
@@ -57,11 +57,11 @@ type txnRecord struct {
 }
 
 func (r *txnRecord) String() string {
-	return sprintf("%s record %d of %v", r.partition.topic, r.name, r.txn)
+	return sprintf("%s record %d of %v", r.partition.topic, r.recordID, r.txn)
 }
 
 func (r *txnRecord) exposedToLoss() bool {
-	return r.acked && r.leaderEpoch < r.partition.head().LossEpoch
+	return r.acked && r.leaderEpoch < r.partition.partitionState().LossEpoch
 }
 
 // checkEnd checks the final response to EndTxn.
@@ -107,7 +107,7 @@ func (c *txnCluster) readCommitted(d *txnPartition) *txnRead {
 		out.start = n.replica().Log().StartOffset()
 		for at, previous := out.start, int64(-1); at > previous; {
 			previous, at = at, c.fetchCommitted(d, n, at, out)
-			out.complete = at == n.end()
+			out.complete = at == n.logEnd()
 		}
 	}
 	return out
@@ -133,7 +133,7 @@ func (c *txnCluster) fetchCommitted(d *txnPartition, n *node, at int64, out *txn
 				aborted = slices.DeleteFunc(aborted, covers)
 			}
 		case !slices.ContainsFunc(aborted, covers):
-			r := d.records[nameOf(rr.Record.Value)]
+			r := d.records[recordIDOf(rr.Record.Value)]
 			if slices.Contains(out.records, r) {
 				d.fail("T2: a consumer gets %v twice", r)
 			}
@@ -141,7 +141,7 @@ func (c *txnCluster) fetchCommitted(d *txnPartition, n *node, at int64, out *txn
 			out.records = append(out.records, r)
 		}
 	})
-	if err != nil && !d.Profile.rots() {
+	if err != nil && !d.Profile.damagesDisks() {
 		d.fail("a consumer cannot read %s at %d: %v", d.topic, at, err)
 	}
 	return end
@@ -153,12 +153,12 @@ func (c *txnCluster) fetchStableOffsets(d *txnPartition, n *node, out *txnRead) 
 	}
 	missing := len(d.records)
 	out.complete = missing == 0
-	for _, name := range slices.Sorted(maps.Keys(d.records)) {
-		req := offsetFetch(strconv.Itoa(name))
+	for _, recordID := range slices.Sorted(maps.Keys(d.records)) {
+		req := offsetFetch(strconv.Itoa(recordID))
 		req.RequireStable = true
-		r := d.records[name]
+		r := d.records[recordID]
 		committed := r.txn.committed
-		d.post(n, new(*request), req, strconv.Itoa(name), func(_ *request, resp kmsg.Response) {
+		d.sendToCoordinator(n, new(*groupRequest), req, strconv.Itoa(recordID), func(_ *groupRequest, resp kmsg.Response) {
 			g := resp.(*kmsg.OffsetFetchResponse).Groups[0]
 			switch {
 			case g.ErrorCode != 0 || g.Topics[0].Partitions[0].ErrorCode != 0:
@@ -176,7 +176,8 @@ func (c *txnCluster) fetchStableOffsets(d *txnPartition, n *node, out *txnRead) 
 	}
 }
 
-// failoverRounds is the allowance of T4 for one failover. Timeouts must not rely on the resolver, whose limit is usually far longer.
+// failoverRounds is how much longer than its timeout a transaction may stay open for one failover (T4). Timeouts must not rely on the
+// resolver, whose limit is usually far longer.
 const failoverRounds = 60
 
 // heal ends all faults. The producers disappear and leave their transactions open.
@@ -239,25 +240,25 @@ func (c *txnCluster) heal() {
 func (c *txnCluster) open() (open []partition.OpenTxn) {
 	for _, d := range c.data {
 		if n := d.anyLeader(); n != nil {
-			open = append(open, n.m.OpenTxns()...)
+			open = append(open, n.replicas.OpenTxns()...)
 		}
 	}
 	return open
 }
 
-// checkOutcome checks T1 and T3 against the final contents of the record's partition.
+// checkOutcome checks that the record is readable in the end if its transaction was read (T1) or its commit acknowledged (T3).
 func (r *txnRecord) checkOutcome(final *txnRead) {
 	d, t := r.partition, r.txn
 	if !t.committed && !t.read || slices.Contains(final.records, r) {
 		return
 	}
-	offset := int64(slices.IndexFunc(d.shadow.committed, func(e entry) bool { return e.name == r.name }))
+	offset := int64(slices.IndexFunc(d.shadow.committed, func(e entry) bool { return e.recordID == r.recordID }))
 	reported := slices.ContainsFunc(d.losses, func(o partition.OpenTxn) bool {
 		return txn.ProducerOf(o) == t.identity && o.FirstOffset <= offset
 	})
 	switch {
 	case offset >= 0 && offset < final.start:
-	case offset < 0 && r.exposedToLoss(), reported && d.shadow.committed[offset].epoch < d.head().LossEpoch:
+	case offset < 0 && r.exposedToLoss(), reported && d.shadow.committed[offset].epoch < d.partitionState().LossEpoch:
 		d.count("committed record lost in an unsafe election")
 	case t.committed:
 		d.fail("T3: %v is not readable although its commit was acknowledged", r)

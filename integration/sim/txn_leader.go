@@ -17,7 +17,7 @@ import (
 type txnPartition struct {
 	*World
 	topic   string
-	records map[int]*txnRecord  // by name
+	records map[int]*txnRecord  // by record id
 	losses  []partition.OpenTxn // aborted by a leader with a data-loss event
 
 	produceTo *node // set by a script; nil: any leader
@@ -30,13 +30,13 @@ func (c *txnCluster) handleProduce(r *txnRecord, respond func(error)) {
 	if n == nil {
 		return
 	}
-	guard, err := n.m.GuardTxn(d.id, t.identity.ID, t.identity.Epoch, r.sequence)
-	process := n.m
+	guard, err := n.replicas.GuardTxn(d.id, t.identity.ID, t.identity.Epoch, r.sequence)
+	process := n.replicas
 	verified := func(_ kmsg.Response, err error) {
 		switch {
 		case err != nil:
 			respond(err)
-		case n.m != process || n.leader() == nil || n.replica().Paused() || r.undetectableDuplicate(n):
+		case n.replicas != process || n.leader() == nil || n.replica().Paused() || r.undetectableDuplicate(n):
 		case d.Profile.Groups:
 			d.appendOffset(n, r, guard, respond)
 		default:
@@ -52,7 +52,7 @@ func (c *txnCluster) handleProduce(r *txnRecord, respond func(error)) {
 		Topics: []kmsg.AddPartitionsToTxnRequestTransactionTopic{txn.LeaderTopic(d.topic, 0, n.replica().Record().LossEpoch)},
 	}}}
 	what := sprintf("verify %v", r)
-	c.send(what, func() { c.post(what, req, verified) })
+	c.send(what, func() { c.sendToCoordinator(what, req, verified) })
 }
 
 // undetectableDuplicate reports an anomaly of transaction version 1 that schedules leave out. Only its sequence keeps a delayed batch out
@@ -63,14 +63,15 @@ func (r *txnRecord) undetectableDuplicate(n *node) bool {
 }
 
 func (d *txnPartition) appendRecord(n *node, r *txnRecord, guard partition.TxnGuard, respond func(error)) {
-	s := &sent{to: n, be: n.be, acks: r.acks, names: []int{r.name}, guard: &guard, fromZero: r.txn.version == 2}
+	s := &produceCall{to: n, brokerEpoch: n.brokerEpoch, acks: r.acks, recordIDs: []int{r.recordID}, guard: &guard,
+		fromZero: r.txn.version == 2}
 	s.onResult = func(res partition.ProduceResult) {
 		if res.Err == nil && !r.acked {
 			r.acked, r.offset, r.leaderEpoch = true, res.BaseOffset, s.epoch
 		}
 		respond(res.Err)
 	}
-	d.offer(n, s, d.transactionalBatch(r.txn.identity, r.sequence, s.names))
+	d.sendProduce(n, s, d.transactionalBatch(r.txn.identity, r.sequence, s.recordIDs))
 	d.check()
 }
 
@@ -79,11 +80,12 @@ func (d *txnPartition) appendOffset(n *node, r *txnRecord, guard partition.TxnGu
 		return
 	}
 	req := &kmsg.TxnOffsetCommitRequest{
-		Version: 4, TransactionalID: r.txn.id, Group: strconv.Itoa(r.name), ProducerID: r.txn.identity.ID, ProducerEpoch: r.txn.identity.Epoch,
+		Version: 4, TransactionalID: r.txn.id, Group: strconv.Itoa(r.recordID),
+		ProducerID: r.txn.identity.ID, ProducerEpoch: r.txn.identity.Epoch,
 		Generation: -1, Topics: []kmsg.TxnOffsetCommitRequestTopic{{Topic: "t", Partitions: []kmsg.TxnOffsetCommitRequestTopicPartition{{}}}},
 	}
 	n.groups.shard.PostTxnOffsets(req, func(_ context.Context, epoch int32, batch []byte, committed func(error)) error {
-		return n.m.AppendTransactional(expired, d.id, epoch, batch, guard, committed)
+		return n.replicas.AppendTransactional(expired, d.id, epoch, batch, guard, committed)
 	}, func(resp kmsg.Response, err error) {
 		if err == nil {
 			err = kerr.ErrorForCode(errorCode(resp))
@@ -101,10 +103,10 @@ func (d *txnPartition) writeMarker(n *node, epoch int32, m partition.TxnMarker, 
 		if err := partition.CheckEpoch(shardEpoch, epoch); err != nil {
 			return false, err
 		}
-		appended, err := n.m.AppendTxnMarker(expired, d.id, epoch, m, committed)
+		appended, err := n.replicas.AppendTxnMarker(expired, d.id, epoch, m, committed)
 		switch {
 		case appended:
-			d.note("node %d appends a marker {%d %d} commit %v at %d", n.id, m.ProducerID, m.ProducerEpoch, m.Commit, n.end()-1)
+			d.note("node %d appends a marker {%d %d} commit %v at %d", n.id, m.ProducerID, m.ProducerEpoch, m.Commit, n.logEnd()-1)
 			if m.Resolves != nil {
 				d.count(map[bool]string{true: "orphan committed", false: "orphan aborted"}[m.Commit])
 			}
@@ -129,7 +131,7 @@ func (d *txnPartition) writeMarker(n *node, epoch int32, m partition.TxnMarker, 
 // resolveDue starts a pass of a leader's resolver for orphaned and overdue transactions.
 func (c *txnCluster) resolveDue(d *txnPartition) {
 	if n := d.anyLeader(); n != nil {
-		for _, open := range n.m.OpenTxns() {
+		for _, open := range n.replicas.OpenTxns() {
 			if open.Due(d.now.UnixMilli(), c.options.MaxTimeout.Milliseconds()) {
 				c.resolve(d, n, open, txn.OpLookup)
 			}

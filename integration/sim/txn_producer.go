@@ -99,7 +99,7 @@ func retriable(err error) bool {
 }
 
 func (p *txnProducer) call(what string, req kmsg.Request, done func(kmsg.Response, error)) {
-	p.request(what, func(respond func(kmsg.Response, error)) { p.c.post(what, req, respond) }, done)
+	p.request(what, func(respond func(kmsg.Response, error)) { p.c.sendToCoordinator(what, req, respond) }, done)
 }
 
 func (p *txnProducer) adopt(id int64, epoch int16) {
@@ -132,10 +132,10 @@ func (p *txnProducer) write(d *txnPartition) *txnRecord {
 	}
 	t := p.current
 	added := slices.ContainsFunc(t.records, func(r *txnRecord) bool { return r.partition == d })
-	d.clients.names++
-	r := &txnRecord{txn: t, partition: d, name: d.clients.names, sequence: p.sequences[d], acks: pick(c.rng, 1, partition.AcksAll)}
+	d.clients.lastRecordID++
+	r := &txnRecord{txn: t, partition: d, recordID: d.clients.lastRecordID, sequence: p.sequences[d], acks: pick(c.rng, 1, partition.AcksAll)}
 	p.sequences[d]++
-	t.records, d.records[r.name] = append(t.records, r), r
+	t.records, d.records[r.recordID] = append(t.records, r), r
 	var add kmsg.Request = &kmsg.AddPartitionsToTxnRequest{
 		Version: 3, TransactionalID: p.id, ProducerID: p.identity.ID, ProducerEpoch: p.identity.Epoch,
 		Topics: []kmsg.AddPartitionsToTxnRequestTopic{{Topic: d.topic, Partitions: []int32{0}}},
@@ -143,7 +143,7 @@ func (p *txnProducer) write(d *txnPartition) *txnRecord {
 	if d.Profile.Groups {
 		r.sequence = record.NoSequence
 		add = &kmsg.AddOffsetsToTxnRequest{
-			Version: 3, TransactionalID: p.id, ProducerID: p.identity.ID, ProducerEpoch: p.identity.Epoch, Group: strconv.Itoa(r.name),
+			Version: 3, TransactionalID: p.id, ProducerID: p.identity.ID, ProducerEpoch: p.identity.Epoch, Group: strconv.Itoa(r.recordID),
 		}
 	}
 	// After a version 1 transaction only an explicit add waits for its markers. Without it, the batch could join that transaction.
@@ -185,7 +185,7 @@ func (p *txnProducer) end(commit bool) {
 	p.request(what, func(respond func(kmsg.Response, error)) {
 		// Under version 1 no broker can keep a delayed EndTxn from ending the next transaction in the same epoch.
 		if t.version == 2 || p.current == t || p.identity != t.identity && p.ready {
-			c.post(what, req, respond)
+			c.sendToCoordinator(what, req, respond)
 		}
 	}, func(resp kmsg.Response, err error) {
 		c.checkEnd(t, commit, err)

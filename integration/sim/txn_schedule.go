@@ -32,7 +32,7 @@ func transactionsProfile() Profile {
 // lossyProfile has frequent unclean elections, after which a deposed leader may still acknowledge writes.
 func lossyProfile() Profile {
 	return Profile{Nodes: 3, Replicas: 3, Durability: metadata.DurabilityMemory,
-		Weights: with(map[Action]int{Produce: 10, Time: 15, Unclean: 400, Fence: 150, Lag: 60, Kill: 20, Power: 20, Flush: 100})}
+		Weights: baseWeightsWith(map[Action]int{Produce: 10, Time: 15, Unclean: 400, Fence: 150, Lag: 60, Kill: 20, Power: 20, Flush: 100})}
 }
 
 // drawTxnCluster gives each partition the size, rule and faults of one of the other profiles. A read-only partition is left out:
@@ -77,7 +77,7 @@ func drawTxnCluster(seed uint64) *txnCluster {
 func (c *txnCluster) stepper() func(Action) {
 	var samplers []actionSampler
 	for _, w := range c.worlds {
-		samplers = append(samplers, newWheel(w.Profile.Weights))
+		samplers = append(samplers, newActionSampler(w.Profile.Weights))
 	}
 	return func(a Action) {
 		i := c.rng.IntN(len(c.worlds))
@@ -104,7 +104,7 @@ func (c *txnCluster) step(a Action, w *World) {
 		pick(c.rng, c.producers...).step()
 	case Deliver:
 		for range (len(c.net) + 1) / 2 {
-			if m := c.take(c.rng.IntN(len(c.net))); c.rng.IntN(30) > 0 {
+			if m := c.takeMessage(c.rng.IntN(len(c.net))); c.rng.IntN(30) > 0 {
 				c.deliver(m)
 			}
 		}
@@ -121,8 +121,8 @@ func (c *txnCluster) step(a Action, w *World) {
 	case Read:
 		c.readCommitted(pick(c.rng, c.data...))
 	case Clean:
-		if n := w.any(); n.replica() != nil {
-			if n.m.CleanStep(func(int) error { return nil }) != nil {
+		if n := w.randomNode(); n.replica() != nil {
+			if n.replicas.CleanStep(func(int) error { return nil }) != nil {
 				w.count("cleaned")
 			}
 		}
@@ -130,14 +130,15 @@ func (c *txnCluster) step(a Action, w *World) {
 		c.query(txn.OpAbort, pick(c.rng, c.producers...).identity, func(txn.Status) { w.count("operator abort") })
 	case blackout:
 		for _, w := range pick(c.rng, c.worlds, []*World{w}, []*World{w}) {
-			if !w.Profile.rots() { // see the profile "disks"
+			if !w.Profile.damagesDisks() { // see the profile "disks"
 				w.crash(pick(c.rng, vfs.CrashLose, vfs.CrashTear), w.running())
 			}
 		}
 	}
 }
 
-// replicate gives most nodes a turn. A transaction takes half a dozen commits, so single steps alone would complete few.
+// replicate lets most nodes do each of their tasks once. A transaction takes half a dozen commits, so single steps alone would complete
+// few.
 func (w *World) replicate() {
 	for _, n := range w.nodes {
 		if !n.up() && w.chance(25) {
@@ -156,6 +157,6 @@ func (w *World) replicate() {
 		}
 		w.check()
 	}
-	w.control()
+	w.reconcile()
 	w.drain()
 }

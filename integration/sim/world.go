@@ -21,25 +21,25 @@ type World struct {
 	Profile Profile
 	Counts  map[string]int // events by class
 
-	rng     *rand.Rand
-	now     time.Time
-	st      *metadata.State
-	index   uint64
-	images  []*metadata.Image
-	deltas  []metadata.Delta
-	nodes   []*node // by id - 1
-	id      record.PartitionID
-	net     []*message
-	term    *term
-	moving  leaderMove
-	shadow  shadow
-	planned plannedChanges
-	clients clients
-	reader  reader
-	txns    txns
-	groups  groups
-	imports imports
-	tier    tier
+	rng        *rand.Rand
+	now        time.Time
+	state      *metadata.State
+	index      uint64
+	images     []*metadata.Image
+	deltas     []metadata.Delta
+	nodes      []*node // by id - 1
+	id         record.PartitionID
+	net        []*message
+	term       *term
+	leaderMove leaderMove
+	shadow     shadow
+	planned    plannedChanges
+	clients    clients
+	reader     reader
+	txns       txns
+	groups     groups
+	imports    imports
+	tier       tier
 
 	deletions deletions
 	rollbacks rollbacks
@@ -69,7 +69,7 @@ func New(seed uint64, p Profile) *World {
 func newWorld(seed uint64, p Profile) *World {
 	w := &World{
 		Profile: p, Counts: map[string]int{}, rng: rand.New(rand.NewPCG(seed, 0x5eed)), now: time.UnixMilli(epochMilli),
-		st: metadata.NewState(), index: 10,
+		state: metadata.NewState(), index: 10,
 		id:      record.PartitionID{Topic: record.TopicID{1, 6: 0x40, 8: 0x80}},
 		streams: !p.Scripted && streamsIn(seed), distances: map[int32]time.Duration{},
 	}
@@ -149,23 +149,23 @@ func (w *World) count(class string) { w.Counts[class]++ }
 
 func (w *World) node(id int32) *node { return w.nodes[id-1] }
 
-func (w *World) any() *node { return w.nodes[w.rng.IntN(len(w.nodes))] }
+func (w *World) randomNode() *node { return w.nodes[w.rng.IntN(len(w.nodes))] }
 
-// image returns the newest metadata, head its record of the partition.
-func (w *World) image() *metadata.Image    { return w.st.Image() }
-func (w *World) head() *metadata.Partition { return w.image().Partition(w.id) }
+// image returns the newest metadata, partitionState the partition's entry in it.
+func (w *World) image() *metadata.Image              { return w.state.Image() }
+func (w *World) partitionState() *metadata.Partition { return w.image().Partition(w.id) }
 
 // apply appends a command to the metadata log and applies it.
 func (w *World) apply(cmd metadata.Command) metadata.Result {
-	old, oldRemote := w.head(), w.remote()
+	old, oldRemote := w.partitionState(), w.remote()
 	w.index++
-	r, d := w.st.Apply(w.index, cmd)
+	r, d := w.state.Apply(w.index, cmd)
 	w.images, w.deltas = append(w.images, d.New), append(w.deltas, d)
 	if w.term != nil {
-		w.term.duties.Note(d)
+		w.term.reconciler.Note(d)
 	}
 	if len(d.Brokers) > 0 {
-		w.planned.weak = nil // a fault may lose them
+		w.planned.countedAcks = nil // a fault may lose them
 	}
 	for _, e := range d.Events {
 		if e.Unsafe != nil && w.Profile.rollbacks {
@@ -178,15 +178,15 @@ func (w *World) apply(cmd metadata.Command) metadata.Result {
 			w.checkGivenUp(e.Range)
 		}
 		if e.Unsafe != nil {
-			w.unsafeElected(&e)
+			w.applyUnsafeElection(&e)
 		}
 	}
-	if p := w.head(); old != nil && p != nil && p != old {
-		w.note("%T: %s", cmd, w.brief())
-		w.checkRecord(old, p)
+	if p := w.partitionState(); old != nil && p != nil && p != old {
+		w.note("%T: %s", cmd, w.describePartition())
+		w.checkEpochs(old, p)
 		w.checkReassignment(old, p)
 		w.checkPromotion(cmd, old, p)
-		w.countRecord(old, p)
+		w.countStateChanges(old, p)
 	}
 	if remote := w.remote(); remote != oldRemote && !w.rollbacks.forked {
 		w.checkRemoteChange(oldRemote, remote)
@@ -207,8 +207,8 @@ func (w *World) replayAll() {
 	}
 }
 
-// countRecord counts the kinds of change between two records.
-func (w *World) countRecord(old, p *metadata.Partition) {
+// countStateChanges counts the kinds of change between two states of the partition.
+func (w *World) countStateChanges(old, p *metadata.Partition) {
 	is := func(class string, yes bool) {
 		if yes {
 			w.count(class)
@@ -217,8 +217,8 @@ func (w *World) countRecord(old, p *metadata.Partition) {
 	elected := p.Leader != metadata.NoNode && (p.Leader != old.Leader || p.LeaderBrokerEpoch != old.LeaderBrokerEpoch)
 	is("elected isr", elected && old.Rule.ElectBy() == metadata.RuleISR && p.LossEpoch == old.LossEpoch)
 	is("elected quorum", elected && old.Rule.ElectBy() == metadata.RuleQuorum && p.LossEpoch == old.LossEpoch)
-	is("leadership moved to its target", elected && p.LeaderEpoch == w.moving.epoch && p.Leader == w.moving.target)
-	is("leadership moved elsewhere", elected && p.LeaderEpoch == w.moving.epoch && p.Leader != w.moving.target)
+	is("leadership moved to its target", elected && p.LeaderEpoch == w.leaderMove.epoch && p.Leader == w.leaderMove.target)
+	is("leadership moved elsewhere", elected && p.LeaderEpoch == w.leaderMove.epoch && p.Leader != w.leaderMove.target)
 	is("last leader again", elected && p.Leader == old.LastLeader && old.Rule.ElectBy() == metadata.RuleQuorum)
 	is("isr changed", !slices.Equal(old.ISR, p.ISR) && old.Leader == p.Leader)
 	is("elr", len(p.ELR) > 0 && !slices.Equal(old.ELR, p.ELR))
@@ -237,11 +237,11 @@ func (w *World) countRecord(old, p *metadata.Partition) {
 	is("move finished without a replica",
 		p.Rule == metadata.RuleISR && !metadata.SameSet(old.Replicas, p.Replicas) && len(p.ISR) < len(p.Replicas))
 	is("elected uncertified", elected && !metadata.Trusted(p, p.Leader, w.image().Broker))
-	is("certified", certs(p) > certs(old))
-	is("untrusted", w.untrusted(p) > 0)
+	is("certified", countCertified(p) > countCertified(old))
+	is("untrusted", w.countUntrusted(p) > 0)
 }
 
-func certs(p *metadata.Partition) (n int) {
+func countCertified(p *metadata.Partition) (n int) {
 	for _, m := range p.Members {
 		if m.Cert >= 0 {
 			n++
@@ -250,7 +250,7 @@ func certs(p *metadata.Partition) (n int) {
 	return n
 }
 
-func (w *World) untrusted(p *metadata.Partition) (n int) {
+func (w *World) countUntrusted(p *metadata.Partition) (n int) {
 	for _, id := range p.Replicas {
 		if !metadata.Trusted(p, id, w.image().Broker) {
 			n++
@@ -260,11 +260,13 @@ func (w *World) untrusted(p *metadata.Partition) (n int) {
 }
 
 // offlineUnsafe reports whether the partition has no leader and no safe candidate.
-func (w *World) offlineUnsafe() bool { return w.image().Safety(w.head()) == metadata.OfflineUnsafe }
+func (w *World) offlineUnsafe() bool {
+	return w.image().Safety(w.partitionState()) == metadata.OfflineUnsafe
+}
 
-// String returns the record and every replica, one line each.
+// String returns the partition's state and every replica, one line each.
 func (w *World) String() string {
-	s := fmt.Sprintf("record %+v\n", *w.head())
+	s := fmt.Sprintf("record %+v\n", *w.partitionState())
 	for _, n := range w.nodes {
 		s += n.String() + "\n"
 	}
