@@ -29,8 +29,8 @@ var testUserCommands = sync.OnceValues(func() (commands []*metadata.AlterUsers, 
 	return commands, nil
 })
 
-// startAccessNode starts one node as the Kafka that gave the recorded responses: without a login clients are a super user, and listeners
-// "login" and "short" require one. Passwords are equal to the names. skip moves the clock by which logins end.
+// startAccessNode starts one node as the Kafka that gave the recorded responses: without SASL clients are a super user, and listeners
+// "login" and "short" require one. Passwords are equal to the names. skip moves the clock by which SASL sessions end.
 func startAccessNode(t *testing.T, users []*metadata.AlterUsers) (s *transport.Server, skip func(time.Duration)) {
 	t.Helper()
 	c := apitest.New(t, 1)
@@ -72,9 +72,9 @@ func TestSASLAndACLsEqualThoseOfARealKafka(t *testing.T) {
 				users = nil
 			}
 			s, skip := startAccessNode(t, users)
-			to := destination{addr: s.Addr("external").String(), logins: s.Addr("login").String(), shortLogins: s.Addr("short").String()}
+			to := destination{addr: s.Addr("external").String(), saslAddr: s.Addr("login").String(), shortSessionAddr: s.Addr("short").String()}
 			r := to.run(n)
-			r.skip = skip
+			r.advanceClock = skip
 			compareScenario(t, r, accessScenarios[n], recordedAccessResponses)
 		})
 	}

@@ -99,8 +99,8 @@ func TestAbsentAPIsAreNotServed(t *testing.T) {
 }
 
 func TestOnlyScenariosOfMissingAPIsAreExplainedAsAWhole(t *testing.T) {
-	meant := readExplained(differencesFile).meant
-	for _, m := range meant {
+	intended := readExplained(differencesFile).intended
+	for _, m := range intended {
 		if strings.Trim(m.step, "*") != "" {
 			continue
 		}

@@ -10,7 +10,7 @@ import (
 func firstHeartbeat(group, member string, topics ...string) *kmsg.ConsumerGroupHeartbeatRequest {
 	req := kmsg.NewPtrConsumerGroupHeartbeatRequest()
 	req.Group, req.MemberID, req.MemberEpoch = group, member, 0
-	req.RebalanceTimeoutMillis, req.SubscribedTopicNames = steady, topics
+	req.RebalanceTimeoutMillis, req.SubscribedTopicNames = longSessionMillis, topics
 	req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 	return req
 }
@@ -22,20 +22,20 @@ func idleHeartbeat(group, member string, epoch int32) *kmsg.ConsumerGroupHeartbe
 	return req
 }
 
-// owning adds partitions to those that the heartbeat says the member owns.
-func owning(req *kmsg.ConsumerGroupHeartbeatRequest, id [16]byte, partitions ...int32) *kmsg.ConsumerGroupHeartbeatRequest {
+// withOwnedPartitions adds partitions to those that the heartbeat says the member owns.
+func withOwnedPartitions(req *kmsg.ConsumerGroupHeartbeatRequest, id [16]byte, partitions ...int32) *kmsg.ConsumerGroupHeartbeatRequest {
 	t := kmsg.NewConsumerGroupHeartbeatRequestTopic()
 	t.TopicID, t.Partitions = id, partitions
 	req.Topics = append(req.Topics, t)
 	return req
 }
 
-// learnHeartbeat learns the member id in a heartbeat response and copies the response to to.
-func (r *run) learnHeartbeat(token string, to *kmsg.ConsumerGroupHeartbeatResponse) func(kmsg.Response) {
+// captureHeartbeat aliases the member id in a heartbeat response and copies the response to to.
+func (r *run) captureHeartbeat(token string, to *kmsg.ConsumerGroupHeartbeatResponse) func(kmsg.Response) {
 	return func(resp kmsg.Response) {
 		a := resp.(*kmsg.ConsumerGroupHeartbeatResponse)
 		if a.MemberID != nil && *a.MemberID != "" {
-			r.learn("", *a.MemberID, token)
+			r.aliasValue("", *a.MemberID, token)
 		}
 		*to = *a
 	}
@@ -64,14 +64,14 @@ const (
 //
 // A broker is free to assign partitions in the first response or in a later one (Kafka computes assignments at most once a
 // second), and no recorded response may depend on that. That is why every step that changes a subscription is recorded without
-// the assignment (unassigned). waitForPartitions and waitForAssignment then record the assignment as a separate step, and
-// settle waits until the group is stable.
+// the assignment (dropAssignment). waitForPartitions and waitForAssignment then record the assignment as a separate step, and
+// waitUntilGroupStable waits until the group is stable.
 func (r *run) joinGroup(step string, v int16, req *kmsg.ConsumerGroupHeartbeatRequest, token string,
 	a *kmsg.ConsumerGroupHeartbeatResponse) {
-	r.query(step, v, req, r.learnHeartbeat(token, a), unassigned)
+	r.query(step, v, req, r.captureHeartbeat(token, a), dropAssignment)
 }
 
-func unassigned(resp kmsg.Response) { resp.(*kmsg.ConsumerGroupHeartbeatResponse).Assignment = nil }
+func dropAssignment(resp kmsg.Response) { resp.(*kmsg.ConsumerGroupHeartbeatResponse).Assignment = nil }
 
 // keepAssignment updates a with a later response. What the response does not mention stays as it is.
 func keepAssignment(a *kmsg.ConsumerGroupHeartbeatResponse) func(kmsg.Response) {
@@ -86,13 +86,13 @@ func keepAssignment(a *kmsg.ConsumerGroupHeartbeatResponse) func(kmsg.Response) 
 	}
 }
 
-// beat sends a heartbeat of a member that owns the partitions assigned to it, without recording it.
-func (r *run) beat(group, member string, a *kmsg.ConsumerGroupHeartbeatResponse) {
+// heartbeatUnrecorded sends a heartbeat of a member that owns the partitions assigned to it, without recording it.
+func (r *run) heartbeatUnrecorded(group, member string, a *kmsg.ConsumerGroupHeartbeatResponse) {
 	req := idleHeartbeat(group, member, a.MemberEpoch)
 	if a.Assignment != nil {
 		req.Topics = []kmsg.ConsumerGroupHeartbeatRequestTopic{}
 		for _, t := range a.Assignment.Topics {
-			owning(req, t.TopicID, t.Partitions...)
+			withOwnedPartitions(req, t.TopicID, t.Partitions...)
 		}
 	}
 	if resp := r.requestUnrecorded(1, req); resp != nil {
@@ -108,23 +108,23 @@ func (r *run) waitForAssignment(step, group, member string, a *kmsg.ConsumerGrou
 	poll(r.wait, pollInterval, func() bool {
 		done := a.ErrorCode != 0 || awaited(a)
 		if !done {
-			r.beat(group, member, a)
+			r.heartbeatUnrecorded(group, member, a)
 		}
 		return done
 	})
 	r.sortResponse(a)
-	r.record(Step{Name: step, API: "ConsumerGroupHeartbeat", Version: 1, Answer: r.normal("", reflect.ValueOf(a.Assignment))})
+	r.record(Step{Name: step, API: "ConsumerGroupHeartbeat", Version: 1, Answer: r.normalize("", reflect.ValueOf(a.Assignment))})
 }
 
 // waitForPartitions sends heartbeats until any partitions are assigned to the member, and records the assignment.
 func (r *run) waitForPartitions(step, group, member string, a *kmsg.ConsumerGroupHeartbeatResponse) {
-	r.waitForAssignment(step, group, member, a, holds)
+	r.waitForAssignment(step, group, member, a, hasAssignment)
 }
 
-// settle calls the functions that send heartbeats until the group is stable.
-func (r *run) settle(group string, beats ...func()) {
+// waitUntilGroupStable calls the functions that send heartbeats until the group is stable.
+func (r *run) waitUntilGroupStable(group string, heartbeats ...func()) {
 	poll(r.wait, pollInterval, func() bool {
-		for _, b := range beats {
+		for _, b := range heartbeats {
 			b()
 		}
 		d, ok := r.requestUnrecorded(1, describeConsumerGroups(group)).(*kmsg.ConsumerGroupDescribeResponse)
@@ -139,11 +139,11 @@ func (r *run) until(what string, done func() bool) {
 	}
 }
 
-// learnMoved learns which of the partitions 0 and 1 a member keeps and which one it loses: the broker chooses.
-func (r *run) learnMoved(keeps int32) {
-	r.unlearn("Partitions")
-	r.learn("Partitions", keeps, "kept partition")
-	r.learn("Partitions", 1-keeps, "moved partition")
+// aliasMovedPartition aliases the partitions 0 and 1 as the one that a member keeps and the one that it loses: the broker chooses.
+func (r *run) aliasMovedPartition(keeps int32) {
+	r.dropAliases("Partitions")
+	r.aliasValue("Partitions", keeps, "kept partition")
+	r.aliasValue("Partitions", 1-keeps, "moved partition")
 }
 
 // hideEpochs replaces group and member epochs by a token: their values depend on how many changes the broker handles at once.
@@ -153,12 +153,12 @@ func (r *run) hideEpochs() {
 	}
 }
 
-func holds(a *kmsg.ConsumerGroupHeartbeatResponse) bool {
+func hasAssignment(a *kmsg.ConsumerGroupHeartbeatResponse) bool {
 	return a.Assignment != nil && len(a.Assignment.Topics) > 0
 }
 
-// holding returns a condition: the member is assigned this number of partitions of this number of topics.
-func holding(topics, partitions int) func(*kmsg.ConsumerGroupHeartbeatResponse) bool {
+// hasAssignmentOf returns a condition: the member is assigned this number of partitions of this number of topics.
+func hasAssignmentOf(topics, partitions int) func(*kmsg.ConsumerGroupHeartbeatResponse) bool {
 	return func(a *kmsg.ConsumerGroupHeartbeatResponse) bool {
 		if a.Assignment == nil || len(a.Assignment.Topics) != topics {
 			return false

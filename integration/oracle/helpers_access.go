@@ -6,14 +6,14 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-// accessScenarios need a cluster with logins and access rules, on which ANONYMOUS is a super user. Each changes the rules of the whole
+// accessScenarios need a cluster with SASL and ACLs, on which ANONYMOUS is a super user. Each changes the rules of the whole
 // cluster, so they run one after another. Their recorded responses have a directory of their own.
 var accessScenarios = map[string]scenario{}
 
 // listsUsers is the scenario that lists all users of the cluster: those of the others may not exist yet.
 const listsUsers = "17-credentials"
 
-// testUsers returns who logs in in the scenarios.
+// testUsers returns who authenticates in the scenarios.
 func testUsers() []string {
 	names := []string{"alice", "bob", "carol", "nobody"}
 	for _, x := range aclOperations {
@@ -22,7 +22,7 @@ func testUsers() []string {
 	return names
 }
 
-// authenticateUser logs the user of this run in on a new connection, without recording it. Passwords are equal to the names.
+// authenticateUser authenticates the user of this run on a new connection, without recording it. Passwords are equal to the names.
 func (r *run) authenticateUser() {
 	user := r.user
 	r.user = ""
@@ -37,10 +37,10 @@ func (r *run) authenticateUser() {
 	}
 }
 
-// asUser returns a run with a connection on which a user has logged in. The connection of this run belongs to a super user.
+// asUser returns a run with a connection on which a user has authenticated. The connection of this run belongs to a super user.
 func (r *run) asUser(user string) *run {
 	p := r.secondConn()
-	p.addr, p.user = r.logins, user
+	p.addr, p.user = r.saslAddr, user
 	return p
 }
 
@@ -51,36 +51,36 @@ const (
 
 // A binding is one ACL.
 type binding struct {
-	kind      kmsg.ACLResourceType
-	name      string
-	pattern   kmsg.ACLResourcePatternType // 0 = literal
-	principal string
-	host      string // "" = all
-	op        kmsg.ACLOperation
-	verdict   kmsg.ACLPermissionType // 0 = allow
+	kind       kmsg.ACLResourceType
+	name       string
+	pattern    kmsg.ACLResourcePatternType // 0 = literal
+	principal  string
+	host       string // "" = all
+	op         kmsg.ACLOperation
+	permission kmsg.ACLPermissionType // 0 = allow
 }
 
-func may(user string, op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) binding {
+func allowACL(user string, op kmsg.ACLOperation, kind kmsg.ACLResourceType, name string) binding {
 	return binding{kind: kind, name: name, principal: "User:" + user, op: op}
 }
 
-func (b binding) denied() binding { b.verdict = deny; return b }
+func (b binding) denied() binding { b.permission = deny; return b }
 
 func (b binding) prefixed() binding { b.pattern = kmsg.ACLResourcePatternTypePrefixed; return b }
 
-func ruling(bs ...binding) *kmsg.CreateACLsRequest {
+func createACLsRequest(bs ...binding) *kmsg.CreateACLsRequest {
 	req := kmsg.NewPtrCreateACLsRequest()
 	for _, b := range bs {
 		c := kmsg.NewCreateACLsRequestCreation()
 		c.ResourceType, c.ResourceName, c.ResourcePatternType = b.kind, b.name, b.pattern
-		c.Principal, c.Host, c.Operation, c.PermissionType = b.principal, b.host, b.op, b.verdict
+		c.Principal, c.Host, c.Operation, c.PermissionType = b.principal, b.host, b.op, b.permission
 		if b.pattern == 0 {
 			c.ResourcePatternType = kmsg.ACLResourcePatternTypeLiteral
 		}
 		if b.host == "" {
 			c.Host = "*"
 		}
-		if b.verdict == 0 {
+		if b.permission == 0 {
 			c.PermissionType = allow
 		}
 		req.Creations = append(req.Creations, c)
@@ -111,7 +111,7 @@ func (r *run) countACLs() (n int) {
 // createACLs creates ACLs, without recording it, and returns when the broker knows them.
 func (r *run) createACLs(bs ...binding) {
 	want := r.countACLs() + len(bs)
-	a, ok := r.requestUnrecorded(3, ruling(bs...)).(*kmsg.CreateACLsResponse)
+	a, ok := r.requestUnrecorded(3, createACLsRequest(bs...)).(*kmsg.CreateACLsResponse)
 	if !ok {
 		panic("no answer to new access rules")
 	}
@@ -147,8 +147,8 @@ var aclOperations = []aclOperation{
 	{"alter-configs", kmsg.ACLOperationAlterConfigs}, {"idempotent-write", kmsg.ACLOperationIdempotentWrite}, {"all", kmsg.ACLOperationAll},
 }
 
-// matrix returns names of resources: alice has a different permission on each, and a mixture on some. It creates the rules.
-func (r *run) matrix(kind kmsg.ACLResourceType) []string {
+// createACLMatrix returns names of resources: alice has a different permission on each, and a mixture on some. It creates the rules.
+func (r *run) createACLMatrix(kind kmsg.ACLResourceType) []string {
 	all, describe := kmsg.ACLOperationAll, kmsg.ACLOperationDescribe
 	names := []string{r.topic("none")}
 	var bs []binding
@@ -157,19 +157,19 @@ func (r *run) matrix(kind kmsg.ACLResourceType) []string {
 			continue
 		}
 		names = append(names, r.topic("may-"+x.name))
-		bs = append(bs, may("alice", x.op, kind, r.topic("may-"+x.name)))
+		bs = append(bs, allowACL("alice", x.op, kind, r.topic("may-"+x.name)))
 	}
 	names = append(names, r.topic("prefix-all"), r.topic("all-but-all"), r.topic("all-but-describe"), r.topic("read-but-describe"),
 		r.topic("prefix-but-name"))
-	bs = append(bs, may("alice", all, kind, r.topic("prefix-")).prefixed(),
-		may("alice", all, kind, r.topic("all-but-all")), may("alice", all, kind, r.topic("all-but-all")).denied(),
-		may("alice", all, kind, r.topic("all-but-describe")), may("alice", describe, kind, r.topic("all-but-describe")).denied(),
-		may("alice", kmsg.ACLOperationRead, kind, r.topic("read-but-describe")),
-		may("alice", describe, kind, r.topic("read-but-describe")).denied(),
-		may("alice", all, kind, r.topic("prefix-but-name")).denied())
+	bs = append(bs, allowACL("alice", all, kind, r.topic("prefix-")).prefixed(),
+		allowACL("alice", all, kind, r.topic("all-but-all")), allowACL("alice", all, kind, r.topic("all-but-all")).denied(),
+		allowACL("alice", all, kind, r.topic("all-but-describe")), allowACL("alice", describe, kind, r.topic("all-but-describe")).denied(),
+		allowACL("alice", kmsg.ACLOperationRead, kind, r.topic("read-but-describe")),
+		allowACL("alice", describe, kind, r.topic("read-but-describe")).denied(),
+		allowACL("alice", all, kind, r.topic("prefix-but-name")).denied())
 	r.createACLs(bs...)
 	return names
 }
 
 // oneRecord is a batch for requests where only the Write permission matters.
-var oneRecord = batchOf{values: []string{"0"}}
+var oneRecord = batchSpec{values: []string{"0"}}

@@ -20,10 +20,10 @@ func assignment(topic string, partitions ...int32) []byte {
 	return a.AppendTo(nil)
 }
 
-func joining(group, member string, protocols ...string) *kmsg.JoinGroupRequest {
+func joinGroupRequest(group, member string, protocols ...string) *kmsg.JoinGroupRequest {
 	req := kmsg.NewPtrJoinGroupRequest()
 	req.Group, req.MemberID, req.ProtocolType = group, member, "consumer"
-	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = steady, steady
+	req.SessionTimeoutMillis, req.RebalanceTimeoutMillis = longSessionMillis, longSessionMillis
 	for _, name := range protocols {
 		p := kmsg.NewJoinGroupRequestProtocol()
 		p.Name, p.Metadata = name, subscription("t")
@@ -32,18 +32,18 @@ func joining(group, member string, protocols ...string) *kmsg.JoinGroupRequest {
 	return req
 }
 
-// learnJoined learns the member id in the response to a join and copies the response to to.
-func (r *run) learnJoined(token string, to *kmsg.JoinGroupResponse) func(kmsg.Response) {
+// captureJoin aliases the member id in the response to a join and copies the response to to.
+func (r *run) captureJoin(token string, to *kmsg.JoinGroupResponse) func(kmsg.Response) {
 	return func(resp kmsg.Response) {
 		a := resp.(*kmsg.JoinGroupResponse)
 		if a.MemberID != "" {
-			r.learn("", a.MemberID, token)
+			r.aliasValue("", a.MemberID, token)
 		}
 		*to = *a
 	}
 }
 
-func syncing(group, member string, generation int32) *kmsg.SyncGroupRequest {
+func syncGroupRequest(group, member string, generation int32) *kmsg.SyncGroupRequest {
 	req := kmsg.NewPtrSyncGroupRequest()
 	req.Group, req.MemberID, req.Generation = group, member, generation
 	req.ProtocolType, req.Protocol = kmsg.StringPtr("consumer"), kmsg.StringPtr("range")
@@ -51,14 +51,14 @@ func syncing(group, member string, generation int32) *kmsg.SyncGroupRequest {
 }
 
 // withAssignment adds the assignment of a member to the sync request of the group leader.
-func withAssignment(req *kmsg.SyncGroupRequest, member string, share []byte) *kmsg.SyncGroupRequest {
+func withAssignment(req *kmsg.SyncGroupRequest, member string, encoded []byte) *kmsg.SyncGroupRequest {
 	a := kmsg.NewSyncGroupRequestGroupAssignment()
-	a.MemberID, a.MemberAssignment = member, share
+	a.MemberID, a.MemberAssignment = member, encoded
 	req.GroupAssignment = append(req.GroupAssignment, a)
 	return req
 }
 
-func beating(group, member string, generation int32) *kmsg.HeartbeatRequest {
+func heartbeatRequest(group, member string, generation int32) *kmsg.HeartbeatRequest {
 	req := kmsg.NewPtrHeartbeatRequest()
 	req.Group, req.MemberID, req.Generation = group, member, generation
 	return req
@@ -72,10 +72,10 @@ type committedOffset struct {
 	metadata  string // "\x00" = null
 }
 
-func committing(group, member string, generation int32, marks ...committedOffset) *kmsg.OffsetCommitRequest {
+func offsetCommitRequest(group, member string, generation int32, offsets ...committedOffset) *kmsg.OffsetCommitRequest {
 	req := kmsg.NewPtrOffsetCommitRequest()
 	req.Group, req.MemberID, req.Generation = group, member, generation
-	for _, m := range marks {
+	for _, m := range offsets {
 		t := kmsg.NewOffsetCommitRequestTopic()
 		t.Topic, t.TopicID = m.topic, m.id
 		p := kmsg.NewOffsetCommitRequestTopicPartition()
@@ -89,9 +89,9 @@ func committing(group, member string, generation int32, marks ...committedOffset
 	return req
 }
 
-// fetchingOffsets asks for the committed offsets of a group in one topic, or in all topics if topic is "". It sets the fields
+// offsetFetchRequest requests the committed offsets of a group in one topic, or in all topics if topic is "". It sets the fields
 // of every version.
-func fetchingOffsets(group, topic string, id [16]byte, partitions ...int32) *kmsg.OffsetFetchRequest {
+func offsetFetchRequest(group, topic string, id [16]byte, partitions ...int32) *kmsg.OffsetFetchRequest {
 	req := kmsg.NewPtrOffsetFetchRequest()
 	req.Group = group
 	g := kmsg.NewOffsetFetchRequestGroup()
@@ -108,7 +108,7 @@ func fetchingOffsets(group, topic string, id [16]byte, partitions ...int32) *kms
 	return req
 }
 
-func leaving(group string, members ...string) *kmsg.LeaveGroupRequest {
+func leaveGroupRequest(group string, members ...string) *kmsg.LeaveGroupRequest {
 	req := kmsg.NewPtrLeaveGroupRequest()
 	req.Group = group
 	for _, id := range members {
@@ -120,19 +120,19 @@ func leaving(group string, members ...string) *kmsg.LeaveGroupRequest {
 	return req
 }
 
-func describing(groups ...string) *kmsg.DescribeGroupsRequest {
+func describeGroupsRequest(groups ...string) *kmsg.DescribeGroupsRequest {
 	req := kmsg.NewPtrDescribeGroupsRequest()
 	req.Groups = groups
 	return req
 }
 
-func listing(states, types []string) *kmsg.ListGroupsRequest {
+func listGroupsRequest(states, types []string) *kmsg.ListGroupsRequest {
 	req := kmsg.NewPtrListGroupsRequest()
 	req.StatesFilter, req.TypesFilter = states, types
 	return req
 }
 
-func deleting(groups ...string) *kmsg.DeleteGroupsRequest {
+func deleteGroupsRequest(groups ...string) *kmsg.DeleteGroupsRequest {
 	req := kmsg.NewPtrDeleteGroupsRequest()
 	req.Groups = groups
 	return req

@@ -30,7 +30,7 @@ func keysOfAllPartitions() []string {
 func (r *run) awaitGroupCoordinator() {
 	r.awaitCoordinatorTopic(groupKeyType)
 	r.until("the group coordinator has loaded", func() bool {
-		resp, ok := r.requestUnrecorded(3, describing(keysOfAllPartitions()...)).(*kmsg.DescribeGroupsResponse)
+		resp, ok := r.requestUnrecorded(3, describeGroupsRequest(keysOfAllPartitions()...)).(*kmsg.DescribeGroupsResponse)
 		return ok && !slices.ContainsFunc(resp.Groups, func(g kmsg.DescribeGroupsResponseGroup) bool { return notReady(g.ErrorCode) })
 	})
 }

@@ -19,7 +19,7 @@ const (
 )
 
 // How long a ShareFetch waits: if the step expects records, and if it expects none.
-const patientMillis, briefMillis = 8000, 100
+const longWaitMillis, shortWaitMillis = 8000, 100
 
 // kafkaShareHeartbeat is Kafka's default. Unless it is set, Cordwood uses a shorter interval for small groups.
 var kafkaShareHeartbeat = config{"share.heartbeat.interval.ms", "5000"}
@@ -48,7 +48,7 @@ func describeShareGroups(groups ...string) *kmsg.ShareGroupDescribeRequest {
 func shareFetch(group, member string, epoch int32, t topicRef, partitions ...int32) *kmsg.ShareFetchRequest {
 	req := kmsg.NewPtrShareFetchRequest()
 	req.GroupID, req.MemberID, req.ShareSessionEpoch = &group, &member, epoch
-	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.MaxRecords, req.BatchSize = briefMillis, 1, 1<<20, 500, 500
+	req.MaxWaitMillis, req.MinBytes, req.MaxBytes, req.MaxRecords, req.BatchSize = shortWaitMillis, 1, 1<<20, 500, 500
 	if len(partitions) == 0 {
 		return req
 	}
@@ -83,16 +83,16 @@ func withAcks(req *kmsg.ShareFetchRequest, acks ...ack) *kmsg.ShareFetchRequest 
 // A fetchEdit changes a ShareFetch before it is sent.
 type fetchEdit = func(*kmsg.ShareFetchRequest)
 
-func briefly(req *kmsg.ShareFetchRequest) { req.MaxWaitMillis = briefMillis }
+func withShortWait(req *kmsg.ShareFetchRequest) { req.MaxWaitMillis = shortWaitMillis }
 
-func patiently(req *kmsg.ShareFetchRequest) { req.MaxWaitMillis = patientMillis }
+func withLongWait(req *kmsg.ShareFetchRequest) { req.MaxWaitMillis = longWaitMillis }
 
-func atMost(records int32) fetchEdit {
+func withMaxRecords(records int32) fetchEdit {
 	return func(req *kmsg.ShareFetchRequest) { req.MaxRecords, req.BatchSize = records, records }
 }
 
-// exactly uses the acquire mode record_limit, which cuts batches.
-func exactly(records int32) fetchEdit {
+// withRecordLimit uses the acquire mode record_limit, which cuts batches.
+func withRecordLimit(records int32) fetchEdit {
 	return func(req *kmsg.ShareFetchRequest) {
 		req.MaxRecords, req.BatchSize, req.ShareAcquireMode = records, records, 1
 	}
@@ -124,13 +124,13 @@ func (k *shareConsumer) request(step string, req kmsg.Request) kmsg.Response {
 	if k.conn == k.steps {
 		return k.conn.query(step, 2, req)
 	}
-	return k.steps.on(k.conn, step, 2, req)
+	return k.steps.queryOn(k.conn, step, 2, req)
 }
 
 // fetch waits for records, unless an edit says otherwise. It returns the ranges that it acquired.
 func (k *shareConsumer) fetch(step string, edits ...fetchEdit) []kmsg.ShareFetchResponseTopicPartitionAcquiredRecord {
 	req := shareFetch(k.group, k.member, k.epoch, k.topic, 0)
-	patiently(req)
+	withLongWait(req)
 	for _, edit := range edits {
 		edit(req)
 	}
@@ -155,8 +155,8 @@ func (k *shareConsumer) send(step string, req *kmsg.ShareAcknowledgeRequest) {
 	}
 }
 
-// hangUp closes the connection, and waits until the broker has ended the share session of a member.
-func (r *run) hangUp(group, member string) {
+// closeShareSession closes the connection, and waits until the broker has ended the share session of a member.
+func (r *run) closeShareSession(group, member string) {
 	r.reconnect()
 	r.until("the share session has ended", func() bool {
 		wrongEpoch := shareFetch(group, member, math.MaxInt32, topicRef{})
@@ -165,8 +165,8 @@ func (r *run) hangUp(group, member string) {
 	})
 }
 
-// setGroup sets configs of a group without recording a step.
-func (r *run) setGroup(group string, configs ...config) {
+// setGroupConfigs sets configs of a group without recording a step.
+func (r *run) setGroupConfigs(group string, configs ...config) {
 	var edits []change
 	for _, c := range configs {
 		edits = append(edits, change{opSet, c.name, c.value})
@@ -176,7 +176,7 @@ func (r *run) setGroup(group string, configs ...config) {
 		panic(fmt.Sprintf("failed to configure %s: %v", group, resp))
 	}
 	r.until("the broker has the configs", func() bool {
-		described, ok := r.requestUnrecorded(4, configsOf(ofGroup, group)).(*kmsg.DescribeConfigsResponse)
+		described, ok := r.requestUnrecorded(4, describeConfigsRequest(ofGroup, group)).(*kmsg.DescribeConfigsResponse)
 		return ok && !slices.ContainsFunc(configs, func(c config) bool {
 			return !slices.ContainsFunc(described.Resources[0].Configs, func(x kmsg.DescribeConfigsResponseResourceConfig) bool {
 				return x.Name == c.name && x.Source == kmsg.ConfigSourceGroupConfig && *x.Value == c.value
@@ -186,17 +186,17 @@ func (r *run) setGroup(group string, configs ...config) {
 }
 
 func groupChanges(group string, edits ...change) *kmsg.IncrementalAlterConfigsRequest {
-	resource := changes(group, edits...)
+	resource := incrementalAlterResource(group, edits...)
 	resource.ResourceType = ofGroup
 	return &kmsg.IncrementalAlterConfigsRequest{Resources: []kmsg.IncrementalAlterConfigsRequestResource{resource}}
 }
 
-// shareReady creates a share group with one member that starts at the beginning of an empty topic. It returns once the group has state
-// for every partition.
-func (r *run) shareReady(group, member string, t topicRef, partitions int32, configs ...config) {
-	r.setGroup(group, append([]config{{"share.auto.offset.reset", "earliest"}}, configs...)...)
+// prepareShareGroup creates a share group with one member that starts at the beginning of an empty topic. It returns once the group has
+// state for every partition.
+func (r *run) prepareShareGroup(group, member string, t topicRef, partitions int32, configs ...config) {
+	r.setGroupConfigs(group, append([]config{{"share.auto.offset.reset", "earliest"}}, configs...)...)
 	r.awaitGroupCoordinator()
-	r.shareJoined(group, member, t)
+	r.joinAndAwaitShareAssignment(group, member, t)
 	for p := range partitions {
 		side := r.secondConn()
 		r.until("the share-partition can be read", func() bool {
@@ -213,8 +213,8 @@ func (r *run) shareReady(group, member string, t topicRef, partitions int32, con
 	}
 }
 
-// shareJoined joins a share group, and sends heartbeats until the member has partitions.
-func (r *run) shareJoined(group, member string, t topicRef) {
+// joinAndAwaitShareAssignment joins a share group, and sends heartbeats until the member has partitions.
+func (r *run) joinAndAwaitShareAssignment(group, member string, t topicRef) {
 	next := joinShareGroup(group, member, t.name)
 	r.until("the share group member has partitions", func() bool {
 		resp, ok := r.requestUnrecorded(1, next).(*kmsg.ShareGroupHeartbeatResponse)

@@ -29,24 +29,24 @@ func (r *run) createTopic(suffix string, partitions int32, configs ...config) to
 	return t
 }
 
-// absent is a topic that does not exist.
-func (r *run) absent() topicRef { return topicRef{r.topic("absent"), unknownID} }
+// unknownTopic is a topic that does not exist.
+func (r *run) unknownTopic() topicRef { return topicRef{r.topic("absent"), unknownID} }
 
-// each calls request for every version, with the prefix for the names of its steps.
-func each(versions []int16, request func(v int16, at string)) {
+// forEachVersion calls request for every version, with the prefix for the names of its steps.
+func forEachVersion(versions []int16, request func(v int16, at string)) {
 	for _, v := range versions {
 		request(v, fmt.Sprintf("v%d ", v))
 	}
 }
 
-func span(first, last int16) (l []int16) {
+func versionRange(first, last int16) (l []int16) {
 	for v := first; v <= last; v++ {
 		l = append(l, v)
 	}
 	return l
 }
 
-func span32(first, last int32) (l []int32) {
+func int32Range(first, last int32) (l []int32) {
 	for v := first; v <= last; v++ {
 		l = append(l, v)
 	}
@@ -84,9 +84,9 @@ func produce(acks int16, t topicRef, partition int32, records []byte) *kmsg.Prod
 	return req
 }
 
-// fill appends batches to a partition, one request each, without recording steps. If the broker refuses one, the scenario
+// produceBatches appends batches to a partition, one request each, without recording steps. If the broker refuses one, the scenario
 // stops.
-func (r *run) fill(t topicRef, partition int32, batches ...batchOf) {
+func (r *run) produceBatches(t topicRef, partition int32, batches ...batchSpec) {
 	for _, b := range batches {
 		resp, ok := r.requestUnrecorded(9, produce(-1, t, partition, b.bytes())).(*kmsg.ProduceResponse)
 		if !ok || resp.Topics[0].Partitions[0].ErrorCode != 0 {
@@ -102,7 +102,7 @@ func (r *run) sendOneWay(v int16, req kmsg.Request) {
 	_, _ = r.dial().Write(append(binary.BigEndian.AppendUint32(nil, uint32(len(frame))), frame...))
 }
 
-// fetch asks for partitions 0, 1, … of a topic from the given offsets, without a session and without waiting.
+// fetch requests partitions 0, 1, … of a topic from the given offsets, without a session and without waiting.
 func fetch(t topicRef, offsets ...int64) *kmsg.FetchRequest {
 	req := kmsg.NewPtrFetchRequest()
 	ft := kmsg.NewFetchRequestTopic()
@@ -116,12 +116,18 @@ func fetch(t topicRef, offsets ...int64) *kmsg.FetchRequest {
 	return req
 }
 
-// fetchOf asks for one partition, like fetch.
+// fetchOf requests one partition, like fetch.
 func fetchOf(t topicRef, partition int32, offset int64) *kmsg.FetchRequest {
 	req := fetch(t, offset)
 	req.Topics[0].Partitions[0].Partition = partition
 	return req
 }
+
+// The isolation levels of Fetch and ListOffsets.
+const readUncommitted, readCommitted = 0, 1
+
+// The values of the field ValidateOnly.
+const applyChange, validateOnly = false, true
 
 // Special timestamps of ListOffsets.
 const (

@@ -29,15 +29,15 @@ func compareScenario(t *testing.T, r *run, s scenario, fixtures string) {
 		t.Fatal(err)
 	}
 	r.extra = known.extra
-	r.wait = 8 * time.Second // some answers never come; all others take less
+	r.wait = 8 * time.Second // some responses never come; all others take less
 	r.play(s)
 	needsBroker := func(s Step) bool { return s.API == "ShareFetch" || s.API == "ShareAcknowledge" }
-	skipped := kept(want, needsBroker)
+	skipped := filterOrNil(want, needsBroker)
 	want, r.steps = slices.DeleteFunc(want, needsBroker), slices.DeleteFunc(r.steps, needsBroker)
-	if d, _ := diff(r.name, want, r.steps, known.meant, false); len(d) > 0 {
+	if d, _ := diff(r.name, want, r.steps, known.intended, false); len(d) > 0 {
 		t.Errorf("%d of %d steps differ, see above: %q", len(d), len(r.steps), d)
 	}
-	for _, m := range known.meant {
+	for _, m := range known.intended {
 		aboutSkipped := slices.ContainsFunc(skipped, func(s Step) bool { return m.pattern.MatchString(s.Name) })
 		if m.scenario == r.name && !m.used && !aboutSkipped {
 			t.Errorf("the line about %q in docs/kafka-differences.tsv matches no difference: remove it", m.step)

@@ -14,7 +14,7 @@
 //
 // A scenario (files s01_… to s16_…) is a list of steps; a step is one request and its response. PREFIXES selects scenarios by
 // the start of their names, separated by commas. Those of SASL and ACLs (s17_… and s18_…) need a cluster with logins and access
-// rules: -logins ADDR,ADDR selects them instead of the others. The second listener ends logins after four seconds.
+// rules: -logins ADDR,ADDR selects them instead of the others. The second listener ends SASL sessions after four seconds.
 //
 // FILE lists the differences from Kafka that are intended, one on each line: scenario, tab, step (* matches any text), tab,
 // reason. They do not count as differences, but a line that matches no difference counts as one, so that the file stays
@@ -65,7 +65,7 @@ func main() {
 	to := destination{addr: *addr, scenarios: scenarios}
 	if *logins != "" {
 		to.scenarios = accessScenarios
-		to.logins, to.shortLogins, _ = strings.Cut(*logins, ",")
+		to.saslAddr, to.shortSessionAddr, _ = strings.Cut(*logins, ",")
 	}
 	names := chosen(to.scenarios, *only)
 	switch os.Args[1] {
@@ -90,14 +90,14 @@ func main() {
 
 // destination is the cluster under test and its capabilities.
 type destination struct {
-	addr                string
-	logins, shortLogins string // see run
-	scenarios           map[string]scenario
+	addr                       string
+	saslAddr, shortSessionAddr string // see run
+	scenarios                  map[string]scenario
 }
 
 func (t destination) run(name string) *run {
 	r := newRun(t.addr, name)
-	r.logins, r.shortLogins = t.logins, t.shortLogins
+	r.saslAddr, r.shortSessionAddr = t.saslAddr, t.shortSessionAddr
 	return r
 }
 
@@ -145,14 +145,14 @@ func compare(to destination, fixtures string, names []string, known differences,
 			continue
 		}
 		r := runs[i]
-		d, e := diff(n, want, r.steps, known.meant, verbose)
+		d, e := diff(n, want, r.steps, known.intended, verbose)
 		steps, differ, silent = steps+len(r.steps), differ+len(d), silent+e
 		fmt.Printf("%-28s %d steps, %d differ, %d explained\n", n, len(r.steps), len(d), e)
 		for _, step := range d {
 			differing = append(differing, n+": "+step)
 		}
 	}
-	for _, m := range known.meant {
+	for _, m := range known.intended {
 		if !m.used && slices.Contains(names, m.scenario) {
 			fmt.Printf("%s: the line about %q matches no difference: remove it\n", m.scenario, m.step)
 			differ++
@@ -261,7 +261,7 @@ type explainedDifference struct {
 
 // differences is the content of the file of intended differences.
 type differences struct {
-	meant    []*explainedDifference
+	intended []*explainedDifference
 	absent   map[string]bool // numbers of the APIs that we do not have
 	extra    map[string]bool // names of the settings that we have and Kafka has not
 	noEffect map[string]bool // names of Kafka's settings that we take, and that change nothing
@@ -292,16 +292,16 @@ func readExplained(file string) differences {
 			continue
 		}
 		p := regexp.MustCompile("^" + strings.ReplaceAll(regexp.QuoteMeta(f[1]), `\*`, ".*") + "$")
-		d.meant = append(d.meant, &explainedDifference{f[0], f[1], f[2], p, false})
+		d.intended = append(d.intended, &explainedDifference{f[0], f[1], f[2], p, false})
 	}
 	return d
 }
 
 // diff compares the steps of a scenario with the recorded ones. It prints those that differ or are missing and returns their
-// names, without those listed in meant, which it counts.
-func diff(scenario string, want, got []Step, meant []*explainedDifference, verbose bool) (differ []string, explained int) {
+// names, without those listed in intended, which it counts.
+func diff(scenario string, want, got []Step, intended []*explainedDifference, verbose bool) (differ []string, explained int) {
 	allowed := func(step string) bool {
-		for _, m := range meant {
+		for _, m := range intended {
 			if m.scenario == scenario && m.pattern.MatchString(step) {
 				m.used = true
 				explained++

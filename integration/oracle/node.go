@@ -16,7 +16,7 @@ import (
 
 const (
 	readyIn         = 30 * time.Second // a node must be ready after this time
-	scenariosAtOnce = 8                // they spend most of their time waiting for answers that never come
+	scenariosAtOnce = 8                // they spend most of their time waiting for responses that never come
 )
 
 // compareNode starts a cluster with one cordwood node on free ports of 127.0.0.1, compares its responses with the recorded
@@ -47,7 +47,7 @@ func compareAccess(binary, fixtures string, names []string, known differences, v
 		ClusterSettings: []string{fmt.Sprintf("secret_file: %q", secret)},
 		Listeners:       map[string]string{"login": fmt.Sprintf(listener, "0s"), "short": fmt.Sprintf(listener, "4s")},
 	}, func(node *harness.Node) (differ int) {
-		to := destination{addr: node.External, logins: node.More["login"], shortLogins: node.More["short"], scenarios: accessScenarios}
+		to := destination{addr: node.External, saslAddr: node.More["login"], shortSessionAddr: node.More["short"], scenarios: accessScenarios}
 		if slices.Contains(names, listsUsers) {
 			differ += compare(to, fixtures, []string{listsUsers}, known, 1, verbose)
 			names = slices.DeleteFunc(names, func(name string) bool { return name == listsUsers })
@@ -55,7 +55,7 @@ func compareAccess(binary, fixtures string, names []string, known differences, v
 		r := to.run("users")
 		defer r.close()
 		for _, name := range testUsers() {
-			resp, ok := r.requestUnrecorded(0, upserting(name, 1, 4096, "salt", name)).(*kmsg.AlterUserSCRAMCredentialsResponse)
+			resp, ok := r.requestUnrecorded(0, upsertCredentialRequest(name, 1, 4096, "salt", name)).(*kmsg.AlterUserSCRAMCredentialsResponse)
 			if !ok || resp.Results[0].ErrorCode != 0 {
 				must(fmt.Errorf("no user %s: %v", name, resp))
 			}

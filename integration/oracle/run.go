@@ -30,7 +30,7 @@ type Step struct {
 	API     string `json:"api,omitempty"`
 	Version int16  `json:"version"`
 	Request string `json:"request,omitempty"` // the frame without its size, in hex, shortened if it is long
-	Answer  any    `json:"answer"`            // the decoded answer, or {"closed":true}, {"silent":true}
+	Answer  any    `json:"answer"`            // the decoded response, or {"closed":true}, {"silent":true}
 }
 
 type scenario func(r *run)
@@ -40,21 +40,21 @@ var scenarios = map[string]scenario{}
 
 // A run executes one scenario over one connection and collects its steps.
 type run struct {
-	addr  string
-	name  string
-	steps []Step
-	conn  net.Conn
-	corr  int32
-	alias []aliasOf
-	rules map[string]*fieldRule
-	wait  time.Duration   // how long to wait for an answer
-	extra map[string]bool // settings that Kafka does not have: removed from the answers
+	addr          string
+	name          string
+	steps         []Step
+	conn          net.Conn
+	correlationID int32
+	alias         []aliasOf
+	rules         map[string]*fieldRule
+	wait          time.Duration   // how long to wait for a response
+	extra         map[string]bool // settings that Kafka does not have: removed from the responses
 
-	logins      string // address of the listener that asks for logins
-	shortLogins string // the same, but logins last four seconds
-	user        string // who logs in on each new connection; "" = nobody
+	saslAddr         string // address of the listener that requires SASL
+	shortSessionAddr string // the same, but SASL sessions last four seconds
+	user             string // who authenticates on each new connection; "" = nobody
 
-	skip func(time.Duration) // moves the clock of the server; nil: time has to pass
+	advanceClock func(time.Duration) // moves the clock of the server; nil: time has to pass
 
 	client string // the client id of requests
 }
@@ -112,13 +112,13 @@ func (r *run) dial() net.Conn {
 	return r.conn
 }
 
-// pass lets time go by.
-func (r *run) pass(d time.Duration) {
-	if r.skip == nil {
+// advanceTime lets time go by.
+func (r *run) advanceTime(d time.Duration) {
+	if r.advanceClock == nil {
 		time.Sleep(d)
 		return
 	}
-	r.skip(d)
+	r.advanceClock(d)
 }
 
 // pollInterval is the usual pause between two requests that wait for a change.
@@ -143,14 +143,14 @@ func connect(addr string) (net.Conn, error) {
 // topic returns a topic name that only this scenario uses.
 func (r *run) topic(suffix string) string { return "oracle-" + r.name + "-" + suffix }
 
-// learn replaces value by <token> in all responses from now on, but only in fields with the given name ("" = in all). Values
+// aliasValue replaces value by <token> in all responses from now on, but only in fields with the given name ("" = in all). Values
 // are strings, integers or ids of type [16]byte.
-func (r *run) learn(field string, value any, token string) {
+func (r *run) aliasValue(field string, value any, token string) {
 	r.alias = append([]aliasOf{{field, render(value), "<" + token + ">"}}, r.alias...)
 }
 
-// unlearn forgets the tokens for values of the field.
-func (r *run) unlearn(field string) {
+// dropAliases forgets the tokens for values of the field.
+func (r *run) dropAliases(field string) {
 	r.alias = slices.DeleteFunc(r.alias, func(a aliasOf) bool { return a.field == field })
 }
 
@@ -182,7 +182,7 @@ func (r *run) unordered(fields ...string) {
 func (r *run) hide(field, token string) { r.rule(field).token = token }
 
 // number replaces every different value of the field by a token of its own, numbered in the order in which they appear:
-// <token 1>, <token 2>. It is meant for ids that the recorded response itself creates; learned values keep their token.
+// <token 1>, <token 2>. It is meant for ids that the recorded response itself creates; aliased values keep their token.
 func (r *run) number(field, token string) {
 	r.rule(field).token, r.rule(field).number = token, true
 }
@@ -230,10 +230,10 @@ func (r *run) unrecorded(do func()) {
 }
 
 func (r *run) header(key, v int16, flexible bool) []byte {
-	r.corr++
+	r.correlationID++
 	h := kbin.AppendInt16(nil, key)
 	h = kbin.AppendInt16(h, v)
-	h = kbin.AppendInt32(h, r.corr)
+	h = kbin.AppendInt32(h, r.correlationID)
 	h = kbin.AppendNullableString(h, &r.client)
 	if flexible {
 		h = append(h, 0)
@@ -260,7 +260,7 @@ func (r *run) bytesOnly(step string, b []byte) {
 	_ = c.SetReadDeadline(time.Now().Add(time.Second))
 	buf := make([]byte, 256)
 	n, err := c.Read(buf)
-	r.record(Step{Name: step, Request: cut(b), Answer: outcome(buf[:n], err)})
+	r.record(Step{Name: step, Request: truncatedHex(b), Answer: outcome(buf[:n], err)})
 	r.close()
 }
 
@@ -284,7 +284,7 @@ const (
 func (r *run) exchange(step string, key, v int16, request []byte, resp kmsg.Response) kmsg.Response {
 	c := r.dial()
 	_ = c.SetDeadline(time.Now().Add(r.wait))
-	st := Step{Name: step, Version: v, Request: cut(request)}
+	st := Step{Name: step, Version: v, Request: truncatedHex(request)}
 	if key >= 0 {
 		st.API = kmsg.NameForKey(key)
 	}
@@ -319,18 +319,18 @@ func (r *run) exchange(step string, key, v int16, request []byte, resp kmsg.Resp
 		resp.SetVersion(0)
 	}
 	if err := resp.ReadFrom(body); err != nil {
-		st.Answer = map[string]any{"undecodable": err.Error(), "bytes": cut(b)}
+		st.Answer = map[string]any{"undecodable": err.Error(), "bytes": truncatedHex(b)}
 		r.record(st)
 		return nil
 	}
-	st.Answer = r.normal("", reflect.ValueOf(resp).Elem())
+	st.Answer = r.normalize("", reflect.ValueOf(resp).Elem())
 	r.record(st)
 	return resp
 }
 
 func (r *run) record(s Step) { r.steps = append(r.steps, s) }
 
-func cut(b []byte) string {
+func truncatedHex(b []byte) string {
 	if len(b) > 4096 {
 		return hex.EncodeToString(b[:4096]) + "..."
 	}
@@ -354,14 +354,14 @@ var volatile = map[string]bool{"ThrottleMillis": true, "UnknownTags": true, "Ver
 // text are the fields with free text. They become "<text>".
 var text = map[string]bool{"ErrorMessage": true, "Documentation": true}
 
-// normal turns a decoded response into JSON data, without volatile fields and with tokens for learned values.
-func (r *run) normal(field string, v reflect.Value) any {
+// normalize turns a decoded response into JSON data, without volatile fields and with tokens for aliased values.
+func (r *run) normalize(field string, v reflect.Value) any {
 	switch v.Kind() {
 	case reflect.Pointer, reflect.Interface:
 		if v.IsNil() {
 			return nil
 		}
-		return r.normal(field, v.Elem())
+		return r.normalize(field, v.Elem())
 	case reflect.Struct:
 		m := map[string]any{}
 		t := v.Type()
@@ -371,7 +371,7 @@ func (r *run) normal(field string, v reflect.Value) any {
 			if !t.Field(i).IsExported() || volatile[n] && (rule == nil || !rule.show) || rule != nil && rule.drop {
 				continue
 			}
-			m[n] = r.normal(n, v.Field(i))
+			m[n] = r.normalize(n, v.Field(i))
 		}
 		return m
 	case reflect.Slice:
@@ -389,14 +389,14 @@ func (r *run) normal(field string, v reflect.Value) any {
 		}
 		l := make([]any, 0, v.Len())
 		for i := 0; i < v.Len(); i++ {
-			e := r.normal(field, v.Index(i))
+			e := r.normalize(field, v.Index(i))
 			if m, ok := e.(map[string]any); ok && field == "Configs" && r.extra[fmt.Sprint(m["Name"])] {
 				continue
 			}
 			l = append(l, e)
 		}
 		if rule := r.rules[field]; rule != nil && rule.unordered {
-			sort.SliceStable(l, func(i, j int) bool { return identity(l[i]) < identity(l[j]) })
+			sort.SliceStable(l, func(i, j int) bool { return sortKey(l[i]) < sortKey(l[j]) })
 		}
 		return l
 	case reflect.Array:
@@ -447,12 +447,12 @@ func (r *run) token(field, s string) string {
 	}
 	rule.seen++
 	token := fmt.Sprintf("%s %d", rule.token, rule.seen)
-	r.learn(field, s, token)
+	r.aliasValue(field, s, token)
 	return "<" + token + ">"
 }
 
-// identity returns the key by which elements of unordered lists are sorted: first the fields that name the element.
-func identity(v any) string {
+// sortKey returns the key by which elements of unordered lists are sorted: first the fields that name the element.
+func sortKey(v any) string {
 	if m, ok := v.(map[string]any); ok {
 		return fmt.Sprint(m["Topic"], m["TopicID"], m["Partition"], m["Name"], m)
 	}

@@ -13,13 +13,13 @@ import (
 func init() {
 	scenarios["12-init-producer-id"] = initProducerID
 	scenarios["12-commit-and-abort"] = commitAndAbort
-	scenarios["12-refusals"] = txnRefusals
+	scenarios["12-refusals"] = txnErrors
 	scenarios["12-offsets-in-transactions"] = txnOffsets
 	scenarios["12-newest-versions"] = txnNewest
 	scenarios["12-timeout"] = txnTimeout
 }
 
-// A producer is an answer to InitProducerId.
+// A producer is a response to InitProducerId.
 type producer struct {
 	txn   string
 	id    int64
@@ -30,41 +30,41 @@ func initProducerID(r *run) {
 	for v := int16(0); v <= 5; v++ {
 		txn := r.topic(fmt.Sprintf("v%d", v))
 		r.awaitTxnCoordinator()
-		p := r.start(fmt.Sprintf("the first time, v%d", v), v, starting(txn, 60000))
-		r.start(fmt.Sprintf("the second time, v%d", v), v, starting(txn, 60000))
+		p := r.initTxnProducer(fmt.Sprintf("the first time, v%d", v), v, initTxnProducerRequest(txn, 60000))
+		r.initTxnProducer(fmt.Sprintf("the second time, v%d", v), v, initTxnProducerRequest(txn, 60000))
 		if v >= 3 { // older versions lack the field
-			old := starting(txn, 60000)
+			old := initTxnProducerRequest(txn, 60000)
 			old.ProducerID, old.ProducerEpoch = p.id, p.epoch
-			r.start(fmt.Sprintf("the third time with what the first gave, v%d", v), v, old)
+			r.initTxnProducer(fmt.Sprintf("the third time with what the first gave, v%d", v), v, old)
 		}
 	}
 	txn := r.topic("a")
 	r.awaitTxnCoordinator()
 	for _, v := range []int16{0, 4, 5} {
-		in := func(step string) string { return fmt.Sprintf("%s, v%d", step, v) }
-		r.start(in("a timeout of 0"), v, starting(txn, 0))
-		r.start(in("a negative timeout"), v, starting(txn, -1))
-		r.start(in("a timeout of 15 minutes and 1 ms"), v, starting(txn, 900001))
-		r.start(in("the largest timeout"), v, starting(txn, math.MaxInt32))
-		r.start(in("an empty transactional id"), v, starting("", 60000))
-		plain := starting("", 60000)
+		stepName := func(step string) string { return fmt.Sprintf("%s, v%d", step, v) }
+		r.initTxnProducer(stepName("a timeout of 0"), v, initTxnProducerRequest(txn, 0))
+		r.initTxnProducer(stepName("a negative timeout"), v, initTxnProducerRequest(txn, -1))
+		r.initTxnProducer(stepName("a timeout of 15 minutes and 1 ms"), v, initTxnProducerRequest(txn, 900001))
+		r.initTxnProducer(stepName("the largest timeout"), v, initTxnProducerRequest(txn, math.MaxInt32))
+		r.initTxnProducer(stepName("an empty transactional id"), v, initTxnProducerRequest("", 60000))
+		plain := initTxnProducerRequest("", 60000)
 		plain.TransactionalID = nil
-		r.start(in("no transactional id"), v, plain)
+		r.initTxnProducer(stepName("no transactional id"), v, plain)
 		plain.TransactionTimeoutMillis = 0
-		r.start(in("no transactional id and a timeout of 0"), v, plain)
+		r.initTxnProducer(stepName("no transactional id and a timeout of 0"), v, plain)
 	}
-	p := r.start("a good one", 4, starting(txn, 60000))
+	p := r.initTxnProducer("a good one", 4, initTxnProducerRequest(txn, 60000))
 	with := func(id int64, epoch int16) *kmsg.InitProducerIDRequest {
-		req := starting(txn, 60000)
+		req := initTxnProducerRequest(txn, 60000)
 		req.ProducerID, req.ProducerEpoch = id, epoch
 		return req
 	}
-	p = r.start("with its producer id and epoch", 4, with(p.id, p.epoch))
-	r.start("with its producer id and a later epoch", 4, with(p.id, p.epoch+1))
-	r.start("with its producer id and the last epoch again", 4, with(p.id, p.epoch-1))
-	r.start("with a producer id nobody has", 4, with(p.id+777777, 0))
-	r.start("with a producer id and no epoch", 4, with(p.id, -1))
-	r.start("with an epoch and no producer id", 4, with(-1, 3))
+	p = r.initTxnProducer("with its producer id and epoch", 4, with(p.id, p.epoch))
+	r.initTxnProducer("with its producer id and a later epoch", 4, with(p.id, p.epoch+1))
+	r.initTxnProducer("with its producer id and the last epoch again", 4, with(p.id, p.epoch-1))
+	r.initTxnProducer("with a producer id nobody has", 4, with(p.id+777777, 0))
+	r.initTxnProducer("with a producer id and no epoch", 4, with(p.id, -1))
+	r.initTxnProducer("with an epoch and no producer id", 4, with(-1, 3))
 	r.query("a description of an idle transactional id", 0, describeTransactions(txn))
 }
 
@@ -73,17 +73,17 @@ func commitAndAbort(r *run) {
 	txn := r.topic("a")
 	r.awaitTxnCoordinator()
 	r.query("an unknown transactional id is described", 0, describeTransactions(txn))
-	r.query("an empty partition has no producers", 0, producersOf(topic, 0))
-	p := r.start("a producer starts", 4, starting(txn, 60000))
+	r.query("an empty partition has no producers", 0, describeProducersRequest(topic, 0))
+	p := r.initTxnProducer("a producer starts", 4, initTxnProducerRequest(txn, 60000))
 	r.query("a description before anything is added", 0, describeTransactions(txn))
-	r.add("adds a partition", 3, p, topic, 0)
+	r.addPartitionsToTxn("adds a partition", 3, p, topic, 0)
 	r.query("a description before anything is written", 0, describeTransactions(txn))
-	r.write("writes two records", 9, p, topic, txnBatch(p, 0, "a", "b"))
-	r.compare("while it is open", topic)
-	r.query("while it is open: the newest record", 7, offsetAt(topic, 0, -3))
-	r.query("while it is open: the newest stable record", 7, offsetAt(topic, 1, -3))
+	r.produceInTxn("writes two records", 9, p, topic, txnBatch(p, 0, "a", "b"))
+	r.recordBothIsolationLevels("while it is open", topic)
+	r.query("while it is open: the newest record", 7, listOffsetsWithIsolation(topic, readUncommitted, maxTimestamp))
+	r.query("while it is open: the newest stable record", 7, listOffsetsWithIsolation(topic, readCommitted, maxTimestamp))
 	r.query("a description while it is open", 0, describeTransactions(txn))
-	r.query("the producers of the partition while it is open", 0, producersOf(topic, 0))
+	r.query("the producers of the partition while it is open", 0, describeProducersRequest(topic, 0))
 	list := func(step string, v int16, states []string, filters ...int64) {
 		req := kmsg.NewPtrListTransactionsRequest()
 		req.StateFilters, req.ProducerIDFilters, req.DurationFilterMillis = states, filters, -1
@@ -97,118 +97,120 @@ func commitAndAbort(r *run) {
 	list("transactions in an unknown state", 0, []string{"Sleepy", "Ongoing"})
 	list("transactions of its producer", 0, nil, p.id)
 	list("transactions of an unknown producer", 0, nil, p.id+777777)
-	r.put(topic, batchOf{values: []string{"plain"}})
-	r.compare("with a plain record behind", topic)
-	r.end("commits", 3, p, true)
-	r.stable(topic, 4)
-	r.compare("after the commit", topic)
-	r.query("committed records from the marker on", 11, reading(topic, 1, 3))
-	r.await("a description after the commit", 0, func() kmsg.Request { return describeTransactions(txn) }, finished)
-	r.query("the producers of the partition after the commit", 0, producersOf(topic, 0))
+	r.produceUnrecorded(topic, batchSpec{values: []string{"plain"}})
+	r.recordBothIsolationLevels("with a plain record behind", topic)
+	r.endTxn("commits", 3, p, true)
+	r.waitForLastStableOffset(topic, 4)
+	r.recordBothIsolationLevels("after the commit", topic)
+	r.query("committed records from the marker on", 11, fetchWithIsolation(topic, readCommitted, 3))
+	r.await("a description after the commit", 0, func() kmsg.Request { return describeTransactions(txn) }, noTxnCompleting)
+	r.query("the producers of the partition after the commit", 0, describeProducersRequest(topic, 0))
 	list("transactions after the commit", 0, nil)
-	r.end("commits again", 3, p, true)
-	r.end("aborts what is committed", 3, p, false)
+	r.endTxn("commits again", 3, p, true)
+	r.endTxn("aborts what is committed", 3, p, false)
 
-	r.add("adds the partition for a second transaction", 3, p, topic, 0)
-	r.write("writes for a second transaction", 9, p, topic, txnBatch(p, 2, "c", "d"))
-	r.end("aborts", 3, p, false)
-	r.stable(topic, 7)
-	r.compare("after the abort", topic)
-	r.query("committed records from inside the aborted ones", 11, reading(topic, 1, 5))
-	r.await("a description after the abort", 0, func() kmsg.Request { return describeTransactions(txn) }, finished)
-	r.end("aborts again", 3, p, false)
-	r.end("commits what is aborted", 3, p, true)
+	r.addPartitionsToTxn("adds the partition for a second transaction", 3, p, topic, 0)
+	r.produceInTxn("writes for a second transaction", 9, p, topic, txnBatch(p, 2, "c", "d"))
+	r.endTxn("aborts", 3, p, false)
+	r.waitForLastStableOffset(topic, 7)
+	r.recordBothIsolationLevels("after the abort", topic)
+	r.query("committed records from inside the aborted ones", 11, fetchWithIsolation(topic, readCommitted, 5))
+	r.await("a description after the abort", 0, func() kmsg.Request { return describeTransactions(txn) }, noTxnCompleting)
+	r.endTxn("aborts again", 3, p, false)
+	r.endTxn("commits what is aborted", 3, p, true)
 
-	r.add("adds the partition for a third transaction", 3, p, topic, 0)
-	r.write("writes for a third transaction", 9, p, topic, txnBatch(p, 4, "e"))
-	r.query("a second producer comes while a transaction is open, the first answer", 4, starting(txn, 60000))
-	p2 := r.start("a second producer fences the first with an open transaction", 4, starting(txn, 60000))
-	r.stable(topic, 9)
-	r.compare("after the fencing", topic)
-	r.write("the fenced producer writes", 9, p, topic, txnBatch(p, 5, "f"))
-	r.end("the fenced producer commits", 3, p, true)
-	r.end("the fenced producer commits, v1", 1, p, true)
-	r.query("the fenced producer adds a partition", 3, adding(p, topic, 0))
-	r.query("the fenced producer adds a partition, v1", 1, adding(p, topic, 0))
-	r.add("the second producer adds a partition", 3, p2, topic, 0)
-	r.write("the second producer writes", 9, p2, topic, txnBatch(p2, 0, "g"))
-	r.end("the second producer commits", 3, p2, true)
-	r.stable(topic, 11)
-	r.compare("at the end", topic)
+	r.addPartitionsToTxn("adds the partition for a third transaction", 3, p, topic, 0)
+	r.produceInTxn("writes for a third transaction", 9, p, topic, txnBatch(p, 4, "e"))
+	r.query("a second producer comes while a transaction is open, the first answer", 4, initTxnProducerRequest(txn, 60000))
+	p2 := r.initTxnProducer("a second producer fences the first with an open transaction", 4, initTxnProducerRequest(txn, 60000))
+	r.waitForLastStableOffset(topic, 9)
+	r.recordBothIsolationLevels("after the fencing", topic)
+	r.produceInTxn("the fenced producer writes", 9, p, topic, txnBatch(p, 5, "f"))
+	r.endTxn("the fenced producer commits", 3, p, true)
+	r.endTxn("the fenced producer commits, v1", 1, p, true)
+	r.query("the fenced producer adds a partition", 3, addPartitionsToTxnRequest(p, topic, 0))
+	r.query("the fenced producer adds a partition, v1", 1, addPartitionsToTxnRequest(p, topic, 0))
+	r.addPartitionsToTxn("the second producer adds a partition", 3, p2, topic, 0)
+	r.produceInTxn("the second producer writes", 9, p2, topic, txnBatch(p2, 0, "g"))
+	r.endTxn("the second producer commits", 3, p2, true)
+	r.waitForLastStableOffset(topic, 11)
+	r.recordBothIsolationLevels("at the end", topic)
 }
 
-func txnRefusals(r *run) {
+func txnErrors(r *run) {
 	topic, _ := r.newTopic("t", 2, infiniteRetention)
 	txn, other := r.topic("a"), r.topic("b")
 	r.awaitTxnCoordinator()
-	r.start("a producer starts", 4, starting(txn, 60000))
-	p := r.start("it starts again, so that there is an earlier epoch", 4, starting(txn, 60000))
-	q := r.start("another producer starts", 4, starting(other, 60000))
+	r.initTxnProducer("a producer starts", 4, initTxnProducerRequest(txn, 60000))
+	p := r.initTxnProducer("it starts again, so that there is an earlier epoch", 4, initTxnProducerRequest(txn, 60000))
+	q := r.initTxnProducer("another producer starts", 4, initTxnProducerRequest(other, 60000))
 	for v := int16(0); v <= 3; v++ {
-		in := func(step string) string { return fmt.Sprintf("%s, v%d", step, v) }
-		r.query(in("adds an unknown partition"), v, adding(p, topic, 7))
-		r.query(in("adds an unknown topic"), v, adding(p, r.topic("missing"), 0))
-		r.query(in("adds a good and an unknown partition"), v, adding(p, topic, 0, 7))
-		r.query(in("adds with a later epoch"), v, adding(producer{txn, p.id, p.epoch + 1}, topic, 0))
-		r.query(in("adds with an earlier epoch"), v, adding(producer{txn, p.id, p.epoch - 1}, topic, 0))
-		r.query(in("adds with another producer's id"), v, adding(producer{txn, q.id, q.epoch}, topic, 0))
-		r.query(in("adds to an unknown transactional id"), v, adding(producer{r.topic("missing"), p.id, p.epoch}, topic, 0))
-		r.query(in("adds to an empty transactional id"), v, adding(producer{"", p.id, p.epoch}, topic, 0))
+		stepName := func(step string) string { return fmt.Sprintf("%s, v%d", step, v) }
+		r.query(stepName("adds an unknown partition"), v, addPartitionsToTxnRequest(p, topic, 7))
+		r.query(stepName("adds an unknown topic"), v, addPartitionsToTxnRequest(p, r.topic("missing"), 0))
+		r.query(stepName("adds a good and an unknown partition"), v, addPartitionsToTxnRequest(p, topic, 0, 7))
+		r.query(stepName("adds with a later epoch"), v, addPartitionsToTxnRequest(producer{txn, p.id, p.epoch + 1}, topic, 0))
+		r.query(stepName("adds with an earlier epoch"), v, addPartitionsToTxnRequest(producer{txn, p.id, p.epoch - 1}, topic, 0))
+		r.query(stepName("adds with another producer's id"), v, addPartitionsToTxnRequest(producer{txn, q.id, q.epoch}, topic, 0))
+		r.query(stepName("adds to an unknown transactional id"), v,
+			addPartitionsToTxnRequest(producer{r.topic("missing"), p.id, p.epoch}, topic, 0))
+		r.query(stepName("adds to an empty transactional id"), v, addPartitionsToTxnRequest(producer{"", p.id, p.epoch}, topic, 0))
 	}
 	for v := int16(0); v <= 5; v++ {
 		for _, commit := range []bool{true, false} {
 			verb := map[bool]string{true: "commits", false: "aborts"}[commit]
 			fresh := r.topic(fmt.Sprintf("fresh-%s-v%d", verb, v))
 			var f producer
-			r.unrecorded(func() { f = r.start("set-up", 4, starting(fresh, 60000)) })
-			r.end(fmt.Sprintf("%s nothing of a fresh producer, v%d", verb, v), v, f, commit)
+			r.unrecorded(func() { f = r.initTxnProducer("set-up", 4, initTxnProducerRequest(fresh, 60000)) })
+			r.endTxn(fmt.Sprintf("%s nothing of a fresh producer, v%d", verb, v), v, f, commit)
 			r.await(fmt.Sprintf("a description of a fresh producer that %s nothing, v%d", verb, v), 0,
-				func() kmsg.Request { return describeTransactions(fresh) }, finished)
+				func() kmsg.Request { return describeTransactions(fresh) }, noTxnCompleting)
 		}
 	}
-	r.query("adds nothing", 3, adding(p, topic))
+	r.query("adds nothing", 3, addPartitionsToTxnRequest(p, topic))
 	r.query("a description after adding nothing", 0, describeTransactions(txn))
-	verify := adding(p, topic, 0)
+	verify := addPartitionsToTxnRequest(p, topic, 0)
 	verify.Transactions[0].VerifyOnly = true
 	r.query("asks in the shape for brokers whether a partition was added, v4", 4, verify)
 	r.query("asks in the shape for brokers whether a partition was added, v5", 5, verify)
 	for v := int16(0); v <= 4; v++ {
-		in := func(step string) string { return fmt.Sprintf("%s, v%d", step, v) }
-		r.end(in("commits after adding nothing"), v, p, true)
-		r.end(in("aborts after committing that"), v, p, false)
-		r.query(in("ends with a later epoch"), v, ending(producer{txn, p.id, p.epoch + 1}, true))
-		r.query(in("ends with another producer's id"), v, ending(producer{txn, q.id, q.epoch}, true))
-		r.query(in("ends an unknown transactional id"), v, ending(producer{r.topic("missing"), p.id, p.epoch}, true))
-		r.query(in("ends an empty transactional id"), v, ending(producer{"", p.id, p.epoch}, true))
+		stepName := func(step string) string { return fmt.Sprintf("%s, v%d", step, v) }
+		r.endTxn(stepName("commits after adding nothing"), v, p, true)
+		r.endTxn(stepName("aborts after committing that"), v, p, false)
+		r.query(stepName("ends with a later epoch"), v, endTxnRequest(producer{txn, p.id, p.epoch + 1}, true))
+		r.query(stepName("ends with another producer's id"), v, endTxnRequest(producer{txn, q.id, q.epoch}, true))
+		r.query(stepName("ends an unknown transactional id"), v, endTxnRequest(producer{r.topic("missing"), p.id, p.epoch}, true))
+		r.query(stepName("ends an empty transactional id"), v, endTxnRequest(producer{"", p.id, p.epoch}, true))
 	}
-	r.write("writes without adding the partition, v3", 3, p, topic, txnBatch(p, 0, "a"))
-	r.write("writes without adding the partition, v9", 9, p, topic, txnBatch(p, 0, "a"))
-	r.write("writes without adding the partition, v11", 11, p, topic, txnBatch(p, 0, "a"))
-	r.write("writes under another transactional id", 9, producer{other, p.id, p.epoch}, topic, txnBatch(p, 0, "a"))
-	r.query("writes a transactional batch without a transactional id", 9, production(topic, nil, txnBatch(p, 0, "a")))
-	r.write("writes a plain batch with a transactional id", 9, p, topic, batchOf{values: []string{"a"}})
-	r.write("writes a transactional batch without a producer id", 9, p, topic, batchOf{values: []string{"a"}, attrs: 0x10})
-	r.write("writes a marker without adding the partition", 9, p, topic, batchOf{values: []string{"a"}, attrs: 0x30, pid: p.id, producer: true,
-		pepoch: p.epoch})
-	few := production(topic, kmsg.StringPtr(txn), txnBatch(p, 0, "a"))
+	r.produceInTxn("writes without adding the partition, v3", 3, p, topic, txnBatch(p, 0, "a"))
+	r.produceInTxn("writes without adding the partition, v9", 9, p, topic, txnBatch(p, 0, "a"))
+	r.produceInTxn("writes without adding the partition, v11", 11, p, topic, txnBatch(p, 0, "a"))
+	r.produceInTxn("writes under another transactional id", 9, producer{other, p.id, p.epoch}, topic, txnBatch(p, 0, "a"))
+	r.query("writes a transactional batch without a transactional id", 9, produceBatchesRequest(topic, nil, txnBatch(p, 0, "a")))
+	r.produceInTxn("writes a plain batch with a transactional id", 9, p, topic, batchSpec{values: []string{"a"}})
+	r.produceInTxn("writes a transactional batch without a producer id", 9, p, topic, batchSpec{values: []string{"a"}, attrs: 0x10})
+	r.produceInTxn("writes a marker without adding the partition", 9, p, topic,
+		batchSpec{values: []string{"a"}, attrs: 0x30, producerID: p.id, hasProducer: true,
+			producerEpoch: p.epoch})
+	few := produceBatchesRequest(topic, kmsg.StringPtr(txn), txnBatch(p, 0, "a"))
 	few.Acks = 1
 	r.query("writes with acks 1 without adding the partition", 9, few)
-	r.query("the partition after these", 4, offsetAt(topic, 0, -1))
-	r.add("adds one partition", 3, p, topic, 0)
-	r.add("adds the same partition again", 3, p, topic, 0)
+	r.query("the partition after these", 4, listOffsetsWithIsolation(topic, readUncommitted, latest))
+	r.addPartitionsToTxn("adds one partition", 3, p, topic, 0)
+	r.addPartitionsToTxn("adds the same partition again", 3, p, topic, 0)
 	r.unordered("Partitions")
-	r.write("writes to the partition added and to one that is not", 9, p, topic, txnBatch(p, 0, "a"), txnBatch(p, 0, "a"))
-	r.end("ends with a later epoch while open", 3, producer{txn, p.id, p.epoch + 1}, true)
+	r.produceInTxn("writes to the partition added and to one that is not", 9, p, topic, txnBatch(p, 0, "a"), txnBatch(p, 0, "a"))
+	r.endTxn("ends with a later epoch while open", 3, producer{txn, p.id, p.epoch + 1}, true)
 
 	// A refused batch may change the state of its partition. So each case has its own partition, in the open transaction of a
 	// third producer; most already contain one batch.
 	var c producer
 	r.unrecorded(func() {
-		r.start("set-up", 4, starting(r.topic("c"), 60000))
-		c = r.start("set-up", 4, starting(r.topic("c"), 60000))
+		r.initTxnProducer("set-up", 4, initTxnProducerRequest(r.topic("c"), 60000))
+		c = r.initTxnProducer("set-up", 4, initTxnProducerRequest(r.topic("c"), 60000))
 	})
 	epoch := func(more int16) []byte {
-		return batchOf{values: []string{"a"}, attrs: 0x10, pid: c.id, producer: true, pepoch: c.epoch + more, seq: 1}.bytes()
+		return batchSpec{values: []string{"a"}, attrs: 0x10, producerID: c.id, hasProducer: true, producerEpoch: c.epoch + more, seq: 1}.bytes()
 	}
 	trials := []struct {
 		step    string
@@ -222,14 +224,15 @@ func txnRefusals(r *run) {
 		{"writes the same batch again", false, -1, false, txnBatch(c, 0, "a").bytes()},
 		{"writes with a gap", false, -1, false, txnBatch(c, 5, "a").bytes()},
 		{"writes a plain batch of the same producer in between", true, -1, false,
-			batchOf{values: []string{"z"}, pid: c.id, producer: true, pepoch: c.epoch, seq: 1}.bytes()},
-		{"writes a marker", false, -1, true, batchOf{values: []string{"a"}, attrs: 0x30, pid: c.id, producer: true, pepoch: c.epoch}.bytes()},
+			batchSpec{values: []string{"z"}, producerID: c.id, hasProducer: true, producerEpoch: c.epoch, seq: 1}.bytes()},
+		{"writes a marker", false, -1, true,
+			batchSpec{values: []string{"a"}, attrs: 0x30, producerID: c.id, hasProducer: true, producerEpoch: c.epoch}.bytes()},
 		{"writes with acks 1", false, 1, true, txnBatch(c, 0, "a").bytes()},
 		{"writes from sequence 5", false, -1, true, txnBatch(c, 5, "a").bytes()},
 	}
 	u := r.createTopic("u", int32(len(trials)))
-	r.unrecorded(func() { r.add("set-up", 3, c, u.name, span32(0, int32(len(trials))-1)...) })
-	for i, trial := range trials {
+	r.unrecorded(func() { r.addPartitionsToTxn("set-up", 3, c, u.name, int32Range(0, int32(len(trials))-1)...) })
+	for i, validateOnly := range trials {
 		into := func(acks int16, records []byte, plain bool) *kmsg.ProduceRequest {
 			req := produce(acks, u, int32(i), records)
 			if !plain {
@@ -237,23 +240,24 @@ func txnRefusals(r *run) {
 			}
 			return req
 		}
-		if !trial.empty {
+		if !validateOnly.empty {
 			r.requestUnrecorded(9, into(-1, txnBatch(c, 0, "a").bytes(), false))
 		}
-		r.query(trial.step, 9, into(trial.acks, trial.records, trial.plain))
-		r.query(trial.step+": what the log holds", 11, fetchOf(u, int32(i), 0))
+		r.query(validateOnly.step, 9, into(validateOnly.acks, validateOnly.records, validateOnly.plain))
+		r.query(validateOnly.step+": what the log holds", 11, fetchOf(u, int32(i), 0))
 	}
-	r.unrecorded(func() { r.end("set-up", 3, c, false) })
-	r.finished(c.txn)
+	r.unrecorded(func() { r.endTxn("set-up", 3, c, false) })
+	r.waitForTxnMarkers(c.txn)
 	r.query("a description after refusals", 0, describeTransactions(txn, other, r.topic("missing"), ""), func(resp kmsg.Response) {
-		byName(resp.(*kmsg.DescribeTransactionsResponse).TransactionStates, func(s kmsg.DescribeTransactionsResponseTransactionState) string {
-			return s.TransactionalID
-		})
+		sortByName(resp.(*kmsg.DescribeTransactionsResponse).TransactionStates,
+			func(s kmsg.DescribeTransactionsResponseTransactionState) string {
+				return s.TransactionalID
+			})
 	})
-	r.end("commits what is left", 3, p, true)
-	r.query("producers of an unknown partition", 0, producersOf(topic, 7))
-	r.query("producers of an unknown topic", 0, producersOf(r.topic("missing"), 0))
-	r.query("producers of an illegal topic", 0, producersOf("bad/name", 0))
+	r.endTxn("commits what is left", 3, p, true)
+	r.query("producers of an unknown partition", 0, describeProducersRequest(topic, 7))
+	r.query("producers of an unknown topic", 0, describeProducersRequest(r.topic("missing"), 0))
+	r.query("producers of an illegal topic", 0, describeProducersRequest("bad/name", 0))
 	r.query("transactions with a bad pattern", 2, func() kmsg.Request {
 		req := kmsg.NewPtrListTransactionsRequest()
 		req.DurationFilterMillis, req.TransactionalIDPattern = -1, kmsg.StringPtr("(")
@@ -278,13 +282,13 @@ func txnRefusals(r *run) {
 	}())
 }
 
-func enlisting(p producer, group string) *kmsg.AddOffsetsToTxnRequest {
+func addOffsetsToTxnRequest(p producer, group string) *kmsg.AddOffsetsToTxnRequest {
 	req := kmsg.NewPtrAddOffsetsToTxnRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = p.txn, p.id, p.epoch, group
 	return req
 }
 
-func pledging(p producer, group, member string, generation int32, m committedOffset) *kmsg.TxnOffsetCommitRequest {
+func txnOffsetCommitRequest(p producer, group, member string, generation int32, m committedOffset) *kmsg.TxnOffsetCommitRequest {
 	req := kmsg.NewPtrTxnOffsetCommitRequest()
 	req.TransactionalID, req.ProducerID, req.ProducerEpoch, req.Group = p.txn, p.id, p.epoch, group
 	req.MemberID, req.Generation = member, generation
@@ -302,22 +306,22 @@ func txnOffsets(r *run) {
 	txn, g := r.topic("a"), r.topic("g")
 	r.awaitTxnCoordinator()
 	r.awaitGroupCoordinator()
-	r.start("a producer starts", 4, starting(txn, 60000))
-	p := r.start("it starts again, so that there is an earlier epoch", 4, starting(txn, 60000))
+	r.initTxnProducer("a producer starts", 4, initTxnProducerRequest(txn, 60000))
+	p := r.initTxnProducer("it starts again, so that there is an earlier epoch", 4, initTxnProducerRequest(txn, 60000))
 	settledAdd := func(step string, v int16, p producer, group string) {
-		r.await(step, v, func() kmsg.Request { return enlisting(p, group) }, func(resp kmsg.Response) bool {
+		r.await(step, v, func() kmsg.Request { return addOffsetsToTxnRequest(p, group) }, func(resp kmsg.Response) bool {
 			return !notReady(resp.(*kmsg.AddOffsetsToTxnResponse).ErrorCode)
 		})
 	}
 	fetch := func(step string, v int16, stable bool, partitions ...int32) {
-		req := fetchingOffsets(g, topic, id, partitions...)
+		req := offsetFetchRequest(g, topic, id, partitions...)
 		req.RequireStable = stable
 		r.query(step, v, req)
 	}
 	// committed waits until the group coordinator knows that the transaction has ended.
 	committed := func() {
 		r.waitFor(7, func() kmsg.Request {
-			req := fetchingOffsets(g, topic, id, 0)
+			req := offsetFetchRequest(g, topic, id, 0)
 			req.RequireStable = true
 			return req
 		}, func(resp kmsg.Response) bool {
@@ -326,47 +330,51 @@ func txnOffsets(r *run) {
 		})
 	}
 	for v := int16(0); v <= 3; v++ {
-		in := func(step string) string { return fmt.Sprintf("%s, v%d", step, v) }
-		settledAdd(in("adds a group"), v, p, g)
-		r.query(in("pledges an offset"), v, pledging(p, g, "", -1, committedOffset{topic, id, 0, 10 + int64(v), "pledged"}))
-		fetch(in("a fetch while it is pending"), 7, false, 0, 1)
-		fetch(in("a stable fetch while it is pending"), 7, true, 0, 1)
-		fetch(in("a stable fetch by group while it is pending"), 8, true, 0, 1)
-		r.end(in("commits"), v, p, true)
+		stepName := func(step string) string { return fmt.Sprintf("%s, v%d", step, v) }
+		settledAdd(stepName("adds a group"), v, p, g)
+		r.query(stepName("pledges an offset"), v, txnOffsetCommitRequest(p, g, "", -1, committedOffset{topic, id, 0, 10 + int64(v), "pledged"}))
+		fetch(stepName("a fetch while it is pending"), 7, false, 0, 1)
+		fetch(stepName("a stable fetch while it is pending"), 7, true, 0, 1)
+		fetch(stepName("a stable fetch by group while it is pending"), 8, true, 0, 1)
+		r.endTxn(stepName("commits"), v, p, true)
 		committed()
-		fetch(in("a stable fetch after the commit"), 7, true, 0, 1)
+		fetch(stepName("a stable fetch after the commit"), 7, true, 0, 1)
 	}
 	settledAdd("adds a group to abort", 3, p, g)
-	r.query("pledges an offset to abort", 3, pledging(p, g, "", -1, committedOffset{topic, id, 0, 99, "never"}))
+	r.query("pledges an offset to abort", 3, txnOffsetCommitRequest(p, g, "", -1, committedOffset{topic, id, 0, 99, "never"}))
 	r.query("a description with a group", 0, describeTransactions(txn))
-	r.query("a plain commit while a pledge is pending", 8, committing(g, "", -1, committedOffset{topic, id, 1, 5, "plain"}))
-	r.query("deletes the group while a pledge is pending", 2, deleting(g))
+	r.query("a plain commit while a pledge is pending", 8, offsetCommitRequest(g, "", -1, committedOffset{topic, id, 1, 5, "plain"}))
+	r.query("deletes the group while a pledge is pending", 2, deleteGroupsRequest(g))
 	r.query("deletes an offset while a pledge is pending", 0, deleteOffsets(g, topic, 0))
-	r.end("aborts", 3, p, false)
-	r.finished(txn)
+	r.endTxn("aborts", 3, p, false)
+	r.waitForTxnMarkers(txn)
 	fetch("a stable fetch after the abort", 7, true, 0, 1)
-	r.query("pledges without adding the group", 3, pledging(p, g, "", -1, committedOffset{topic, id, 0, 1, ""}))
+	r.query("pledges without adding the group", 3, txnOffsetCommitRequest(p, g, "", -1, committedOffset{topic, id, 0, 1, ""}))
 	settledAdd("adds a group for refusals", 3, p, g)
-	r.query("pledges to another group", 3, pledging(p, r.topic("h"), "", -1, committedOffset{topic, id, 0, 1, ""}))
-	r.query("pledges with an unknown member of a group that is gone", 3, pledging(p, g, "nobody", 1, committedOffset{topic, id, 0, 1, ""}))
-	r.query("pledges with a generation and no member to a group that is gone", 3, pledging(p, g, "", 5, committedOffset{topic, id, 0, 1, ""}))
+	r.query("pledges to another group", 3, txnOffsetCommitRequest(p, r.topic("h"), "", -1, committedOffset{topic, id, 0, 1, ""}))
+	r.query("pledges with an unknown member of a group that is gone", 3,
+		txnOffsetCommitRequest(p, g, "nobody", 1, committedOffset{topic, id, 0, 1, ""}))
+	r.query("pledges with a generation and no member to a group that is gone", 3,
+		txnOffsetCommitRequest(p, g, "", 5, committedOffset{topic, id, 0, 1, ""}))
 	k := r.topic("k")
-	r.requestUnrecorded(8, committing(k, "", -1, committedOffset{topic, id, 0, 1, ""}))
+	r.requestUnrecorded(8, offsetCommitRequest(k, "", -1, committedOffset{topic, id, 0, 1, ""}))
 	settledAdd("adds a group that a plain commit made", 3, p, k)
-	r.query("pledges with an unknown member", 3, pledging(p, k, "nobody", 1, committedOffset{topic, id, 0, 1, ""}))
-	r.query("pledges with a generation and no member", 3, pledging(p, k, "", 5, committedOffset{topic, id, 0, 1, ""}))
-	r.query("pledges with a member and no generation", 3, pledging(p, k, "nobody", -1, committedOffset{topic, id, 0, 1, ""}))
-	r.query("pledges with a later epoch", 3, pledging(producer{txn, p.id, p.epoch + 1}, g, "", -1, committedOffset{topic, id, 0, 1, ""}))
-	r.query("pledges with an earlier epoch", 3, pledging(producer{txn, p.id, p.epoch - 1}, g, "", -1, committedOffset{topic, id, 0, 1, ""}))
-	r.query("pledges to an unknown topic", 3, pledging(p, g, "", -1, committedOffset{r.topic("missing"), id, 0, 1, ""}))
-	r.query("pledges to an unknown partition", 3, pledging(p, g, "", -1, committedOffset{topic, id, 7, 1, ""}))
-	r.query("pledges to an empty group", 3, pledging(p, "", "", -1, committedOffset{topic, id, 0, 1, ""}))
-	r.query("adds an empty group", 3, enlisting(p, ""))
-	r.query("adds a group with a later epoch", 3, enlisting(producer{txn, p.id, p.epoch + 1}, g))
-	r.query("adds a group with an earlier epoch", 3, enlisting(producer{txn, p.id, p.epoch - 1}, g))
-	r.query("adds a group to an unknown transactional id", 3, enlisting(producer{r.topic("missing"), p.id, p.epoch}, g))
-	r.query("adds a group to an empty transactional id", 3, enlisting(producer{"", p.id, p.epoch}, g))
-	r.end("ends the refusals", 3, p, false)
+	r.query("pledges with an unknown member", 3, txnOffsetCommitRequest(p, k, "nobody", 1, committedOffset{topic, id, 0, 1, ""}))
+	r.query("pledges with a generation and no member", 3, txnOffsetCommitRequest(p, k, "", 5, committedOffset{topic, id, 0, 1, ""}))
+	r.query("pledges with a member and no generation", 3, txnOffsetCommitRequest(p, k, "nobody", -1, committedOffset{topic, id, 0, 1, ""}))
+	r.query("pledges with a later epoch", 3,
+		txnOffsetCommitRequest(producer{txn, p.id, p.epoch + 1}, g, "", -1, committedOffset{topic, id, 0, 1, ""}))
+	r.query("pledges with an earlier epoch", 3,
+		txnOffsetCommitRequest(producer{txn, p.id, p.epoch - 1}, g, "", -1, committedOffset{topic, id, 0, 1, ""}))
+	r.query("pledges to an unknown topic", 3, txnOffsetCommitRequest(p, g, "", -1, committedOffset{r.topic("missing"), id, 0, 1, ""}))
+	r.query("pledges to an unknown partition", 3, txnOffsetCommitRequest(p, g, "", -1, committedOffset{topic, id, 7, 1, ""}))
+	r.query("pledges to an empty group", 3, txnOffsetCommitRequest(p, "", "", -1, committedOffset{topic, id, 0, 1, ""}))
+	r.query("adds an empty group", 3, addOffsetsToTxnRequest(p, ""))
+	r.query("adds a group with a later epoch", 3, addOffsetsToTxnRequest(producer{txn, p.id, p.epoch + 1}, g))
+	r.query("adds a group with an earlier epoch", 3, addOffsetsToTxnRequest(producer{txn, p.id, p.epoch - 1}, g))
+	r.query("adds a group to an unknown transactional id", 3, addOffsetsToTxnRequest(producer{r.topic("missing"), p.id, p.epoch}, g))
+	r.query("adds a group to an empty transactional id", 3, addOffsetsToTxnRequest(producer{"", p.id, p.epoch}, g))
+	r.endTxn("ends the refusals", 3, p, false)
 	committed()
 	fetch("a stable fetch at the end", 7, true, 0, 1)
 }
@@ -376,32 +384,37 @@ func txnNewest(r *run) {
 	txn, g := r.topic("a"), r.topic("g")
 	r.awaitTxnCoordinator()
 	r.awaitGroupCoordinator()
-	p := r.start("a producer starts", 5, starting(txn, 60000))
+	p := r.initTxnProducer("a producer starts", 5, initTxnProducerRequest(txn, 60000))
 	next := func(step string, commit bool) {
-		if a := r.end(step, 5, p, commit); a != nil && a.ErrorCode == 0 && a.ProducerID >= 0 {
+		if a := r.endTxn(step, 5, p, commit); a != nil && a.ErrorCode == 0 && a.ProducerID >= 0 {
 			p.id, p.epoch = a.ProducerID, a.ProducerEpoch
 		}
 	}
-	r.await("writes without adding the partition", 12, func() kmsg.Request { return production(topic, &txn, txnBatch(p, 0, "a")) }, calm)
+	r.await("writes without adding the partition", 12,
+		func() kmsg.Request { return produceBatchesRequest(topic, &txn, txnBatch(p, 0, "a")) }, noPartitionRetriable)
 	r.query("a description after an implicit add", 0, describeTransactions(txn))
 	next("commits and gets a new epoch", true)
-	r.stable(topic, 2)
-	r.compare("after the commit", topic)
-	r.query("the producers of the partition after the commit", 0, producersOf(topic, 0))
+	r.waitForLastStableOffset(topic, 2)
+	r.recordBothIsolationLevels("after the commit", topic)
+	r.query("the producers of the partition after the commit", 0, describeProducersRequest(topic, 0))
 	next("commits nothing with the new epoch", true)
 	next("aborts nothing with the new epoch", false)
-	r.await("writes with the new epoch from sequence 0", 12, func() kmsg.Request { return production(topic, &txn, txnBatch(p, 0, "b")) }, calm)
+	r.await("writes with the new epoch from sequence 0", 12,
+		func() kmsg.Request { return produceBatchesRequest(topic, &txn, txnBatch(p, 0, "b")) }, noPartitionRetriable)
 	old := p
 	next("aborts and gets a new epoch", false)
-	r.stable(topic, 4)
-	r.compare("after the abort", topic)
-	r.query("the old epoch aborts again", 5, ending(old, false))
-	r.query("the old epoch commits", 5, ending(old, true))
-	r.write("the old epoch writes", 12, old, topic, txnBatch(old, 1, "c"))
-	r.write("writes with a later epoch", 12, p, topic, batchOf{values: []string{"a"}, attrs: 0x10, pid: p.id, producer: true,
-		pepoch: p.epoch + 1})
+	r.waitForLastStableOffset(topic, 4)
+	r.recordBothIsolationLevels("after the abort", topic)
+	r.query("the old epoch aborts again", 5, endTxnRequest(old, false))
+	r.query("the old epoch commits", 5, endTxnRequest(old, true))
+	r.produceInTxn("the old epoch writes", 12, old, topic, txnBatch(old, 1, "c"))
+	r.produceInTxn("writes with a later epoch", 12, p, topic,
+		batchSpec{values: []string{"a"}, attrs: 0x10, producerID: p.id, hasProducer: true,
+			producerEpoch: p.epoch + 1})
 	r.await("pledges an offset without adding the group", 5,
-		func() kmsg.Request { return pledging(p, g, "", -1, committedOffset{topic, id, 0, 5, "x"}) },
+		func() kmsg.Request {
+			return txnOffsetCommitRequest(p, g, "", -1, committedOffset{topic, id, 0, 5, "x"})
+		},
 		func(resp kmsg.Response) bool {
 			t := resp.(*kmsg.TxnOffsetCommitResponse).Topics
 			return len(t) == 0 || len(t[0].Partitions) == 0 || !notReady(t[0].Partitions[0].ErrorCode)
@@ -409,18 +422,18 @@ func txnNewest(r *run) {
 	r.query("a description after an implicit add of a group", 0, describeTransactions(txn))
 	next("commits the offset", true)
 	r.waitFor(7, func() kmsg.Request {
-		req := fetchingOffsets(g, topic, id, 0)
+		req := offsetFetchRequest(g, topic, id, 0)
 		req.RequireStable = true
 		return req
 	}, func(resp kmsg.Response) bool {
 		a := resp.(*kmsg.OffsetFetchResponse)
 		return len(a.Topics) == 1 && a.Topics[0].Partitions[0].ErrorCode == 0
 	})
-	r.query("the offset after the commit", 8, fetchingOffsets(g, topic, id, 0))
+	r.query("the offset after the commit", 8, offsetFetchRequest(g, topic, id, 0))
 }
 
-// calm reports whether no partition asks the producer to wait for an earlier transaction.
-func calm(resp kmsg.Response) bool {
+// noPartitionRetriable reports whether no partition asks the producer to wait for an earlier transaction.
+func noPartitionRetriable(resp kmsg.Response) bool {
 	for _, t := range resp.(*kmsg.ProduceResponse).Topics {
 		for _, p := range t.Partitions {
 			if notReady(p.ErrorCode) {
@@ -435,21 +448,21 @@ func txnTimeout(r *run) {
 	topic, _ := r.newTopic("t", 1, infiniteRetention)
 	txn := r.topic("a")
 	r.awaitTxnCoordinator()
-	p := r.start("a producer with a timeout of 1 s", 4, starting(txn, 1000))
-	r.add("adds a partition", 3, p, topic, 0)
-	r.write("writes", 9, p, topic, txnBatch(p, 0, "a"))
+	p := r.initTxnProducer("a producer with a timeout of 1 s", 4, initTxnProducerRequest(txn, 1000))
+	r.addPartitionsToTxn("adds a partition", 3, p, topic, 0)
+	r.produceInTxn("writes", 9, p, topic, txnBatch(p, 0, "a"))
 	// Brokers check for expired transactions every ten seconds.
 	poll(20*time.Second, 200*time.Millisecond, func() bool {
 		a, ok := r.requestUnrecorded(0, describeTransactions(txn)).(*kmsg.DescribeTransactionsResponse)
 		return !ok || len(a.TransactionStates) != 1 || !slices.Contains([]string{"Ongoing", "PrepareAbort"}, a.TransactionStates[0].State)
 	})
-	r.stable(topic, 2)
+	r.waitForLastStableOffset(topic, 2)
 	r.query("a description after the timeout", 0, describeTransactions(txn))
-	r.compare("after the timeout", topic)
-	r.query("the late producer commits", 3, ending(p, true))
-	r.write("the late producer writes", 9, p, topic, txnBatch(p, 1, "b"))
-	r.query("the late producer adds a partition", 3, adding(p, topic, 0))
-	late := starting(txn, 1000)
+	r.recordBothIsolationLevels("after the timeout", topic)
+	r.query("the late producer commits", 3, endTxnRequest(p, true))
+	r.produceInTxn("the late producer writes", 9, p, topic, txnBatch(p, 1, "b"))
+	r.query("the late producer adds a partition", 3, addPartitionsToTxnRequest(p, topic, 0))
+	late := initTxnProducerRequest(txn, 1000)
 	late.ProducerID, late.ProducerEpoch = p.id, p.epoch
-	r.start("the late producer starts again with its epoch", 4, late)
+	r.initTxnProducer("the late producer starts again with its epoch", 4, late)
 }

@@ -9,8 +9,8 @@ import (
 )
 
 func init() {
-	accessScenarios["17-logins-plain"] = loginsPlain
-	accessScenarios["17-logins-again"] = loginsAgain
+	accessScenarios["17-logins-plain"] = saslPlain
+	accessScenarios["17-logins-again"] = saslReauthentication
 }
 
 func handshake(mechanism string) *kmsg.SASLHandshakeRequest {
@@ -19,7 +19,7 @@ func handshake(mechanism string) *kmsg.SASLHandshakeRequest {
 	return req
 }
 
-func authenticating(token string) *kmsg.SASLAuthenticateRequest {
+func saslAuthenticateRequest(token string) *kmsg.SASLAuthenticateRequest {
 	req := kmsg.NewPtrSASLAuthenticateRequest()
 	req.SASLAuthBytes = []byte(token)
 	return req
@@ -31,31 +31,31 @@ func versions() *kmsg.ApiVersionsRequest {
 	return req
 }
 
-// loginVersions keeps only the APIs of logins.
-func loginVersions(resp kmsg.Response) {
+// keepSASLVersions keeps only the APIs of SASL.
+func keepSASLVersions(resp kmsg.Response) {
 	a := resp.(*kmsg.ApiVersionsResponse)
 	a.ApiKeys = slices.DeleteFunc(a.ApiKeys, func(k kmsg.ApiVersionsResponseApiKey) bool { return k.ApiKey != 17 && k.ApiKey != 36 })
 	a.FinalizedFeatures, a.SupportedFeatures = nil, nil
 }
 
-// lifetime replaces how long a login lasts by whether it ends.
-func lifetime(resp kmsg.Response) {
+// normalizeSessionLifetime replaces how long a SASL session lasts by whether it ends.
+func normalizeSessionLifetime(resp kmsg.Response) {
 	a := resp.(*kmsg.SASLAuthenticateResponse)
-	a.SessionLifetimeMillis = sign(a.SessionLifetimeMillis)
+	a.SessionLifetimeMillis = clampToOne(a.SessionLifetimeMillis)
 }
 
-// loginsPlain logs in with PLAIN, and does so in the wrong order.
-func loginsPlain(r *run) {
+// saslPlain authenticates with PLAIN, and does so in the wrong order.
+func saslPlain(r *run) {
 	r.node()
 	r.unordered("SupportedMechanisms")
-	r.addr, r.wait = r.logins, 3*time.Second
+	r.addr, r.wait = r.saslAddr, 3*time.Second
 	r.reconnect()
 	r.query("a question before the login", 1, brokersOnly(1))
 	r.reconnect()
-	r.query("versions before the login", 4, versions(), loginVersions)
+	r.query("versions before the login", 4, versions(), keepSASLVersions)
 	r.query("a question after versions", 1, brokersOnly(1))
 	r.reconnect()
-	r.query("credentials without a handshake", 2, authenticating("\x00alice\x00alice"))
+	r.query("credentials without a handshake", 2, saslAuthenticateRequest("\x00alice\x00alice"))
 	for v := int16(0); v <= 1; v++ {
 		for _, m := range []string{"PLAIN", "SCRAM-SHA-256", "SCRAM-SHA-512", "GSSAPI", "plain", ""} {
 			r.reconnect()
@@ -73,13 +73,13 @@ func loginsPlain(r *run) {
 	r.query("a question instead of credentials", 1, brokersOnly(1))
 	r.reconnect()
 	r.requestUnrecorded(1, handshake("PLAIN"))
-	r.query("versions instead of credentials", 4, versions(), loginVersions)
+	r.query("versions instead of credentials", 4, versions(), keepSASLVersions)
 	for v := int16(0); v <= 2; v++ {
 		r.reconnect()
 		r.requestUnrecorded(1, handshake("PLAIN"))
-		r.query(fmt.Sprintf("the right password, v%d", v), v, authenticating("\x00alice\x00alice"), lifetime)
+		r.query(fmt.Sprintf("the right password, v%d", v), v, saslAuthenticateRequest("\x00alice\x00alice"), normalizeSessionLifetime)
 		r.query(fmt.Sprintf("a question after the login, v%d", v), 1, brokersOnly(1))
-		r.query(fmt.Sprintf("credentials after the login, v%d", v), v, authenticating("\x00alice\x00alice"))
+		r.query(fmt.Sprintf("credentials after the login, v%d", v), v, saslAuthenticateRequest("\x00alice\x00alice"))
 		r.query(fmt.Sprintf("a question after credentials too many, v%d", v), 1, brokersOnly(1))
 	}
 	for _, t := range []struct{ step, token string }{
@@ -91,7 +91,7 @@ func loginsPlain(r *run) {
 	} {
 		r.reconnect()
 		r.requestUnrecorded(1, handshake("PLAIN"))
-		r.query(t.step, 2, authenticating(t.token), lifetime)
+		r.query(t.step, 2, saslAuthenticateRequest(t.token), normalizeSessionLifetime)
 		r.query(t.step+", then a question", 1, brokersOnly(1))
 	}
 	r.reconnect()
@@ -106,64 +106,64 @@ func loginsPlain(r *run) {
 	r.raw("after a handshake of v1: bare credentials", []byte("\x00alice\x00alice"), nil)
 	r.reconnect()
 	r.requestUnrecorded(1, handshake("PLAIN"))
-	r.requestUnrecorded(2, authenticating("\x00alice\x00alice"))
+	r.requestUnrecorded(2, saslAuthenticateRequest("\x00alice\x00alice"))
 	r.query("a handshake after the login", 1, handshake("PLAIN"))
-	r.query("a login as another user", 2, authenticating("\x00bob\x00bob"), lifetime)
+	r.query("a login as another user", 2, saslAuthenticateRequest("\x00bob\x00bob"), normalizeSessionLifetime)
 	r.query("a question after that", 1, brokersOnly(1))
 }
 
-// loginsAgain logs in again on a connection whose login lasts four seconds.
-func loginsAgain(r *run) {
+// saslReauthentication authenticates again on a connection whose SASL session lasts four seconds.
+func saslReauthentication(r *run) {
 	r.node()
 	r.unordered("SupportedMechanisms")
-	r.addr, r.wait = r.shortLogins, 5*time.Second
-	in := func() {
+	r.addr, r.wait = r.shortSessionAddr, 5*time.Second
+	authenticate := func() {
 		r.reconnect()
 		r.requestUnrecorded(1, handshake("PLAIN"))
-		r.requestUnrecorded(2, authenticating("\x00alice\x00alice"))
+		r.requestUnrecorded(2, saslAuthenticateRequest("\x00alice\x00alice"))
 	}
 	r.reconnect()
 	r.requestUnrecorded(1, handshake("PLAIN"))
-	r.query("a login that ends", 2, authenticating("\x00alice\x00alice"), lifetime)
+	r.query("a login that ends", 2, saslAuthenticateRequest("\x00alice\x00alice"), normalizeSessionLifetime)
 	r.query("a login that ends, then a question", 1, brokersOnly(1))
 	r.reconnect()
 	r.requestUnrecorded(1, handshake("PLAIN"))
-	r.query("a login that ends, v0 does not say so", 0, authenticating("\x00alice\x00alice"), lifetime)
-	in()
+	r.query("a login that ends, v0 does not say so", 0, saslAuthenticateRequest("\x00alice\x00alice"), normalizeSessionLifetime)
+	authenticate()
 	r.query("a handshake at once", 1, handshake("PLAIN"))
-	r.query("the same user at once", 2, authenticating("\x00alice\x00alice"), lifetime)
+	r.query("the same user at once", 2, saslAuthenticateRequest("\x00alice\x00alice"), normalizeSessionLifetime)
 	r.query("another handshake within a second", 1, handshake("PLAIN"))
-	in()
-	r.pass(2500 * time.Millisecond)
+	authenticate()
+	r.advanceTime(2500 * time.Millisecond)
 	r.query("a handshake in time", 1, handshake("PLAIN"))
 	r.query("a question between the handshake and the login", 1, brokersOnly(1))
-	in()
-	r.pass(2500 * time.Millisecond)
+	authenticate()
+	r.advanceTime(2500 * time.Millisecond)
 	r.requestUnrecorded(1, handshake("PLAIN"))
-	r.query("the same user again", 2, authenticating("\x00alice\x00alice"), lifetime)
-	r.pass(2500 * time.Millisecond)
+	r.query("the same user again", 2, saslAuthenticateRequest("\x00alice\x00alice"), normalizeSessionLifetime)
+	r.advanceTime(2500 * time.Millisecond)
 	r.query("a question after the first login would have ended", 1, brokersOnly(1))
-	in()
-	r.pass(2500 * time.Millisecond)
+	authenticate()
+	r.advanceTime(2500 * time.Millisecond)
 	r.requestUnrecorded(1, handshake("PLAIN"))
-	r.query("another user", 2, authenticating("\x00bob\x00bob"), lifetime)
+	r.query("another user", 2, saslAuthenticateRequest("\x00bob\x00bob"), normalizeSessionLifetime)
 	r.query("another user, then a question", 1, brokersOnly(1))
-	in()
-	r.pass(2500 * time.Millisecond)
+	authenticate()
+	r.advanceTime(2500 * time.Millisecond)
 	r.query("another mechanism", 1, handshake("SCRAM-SHA-256"))
-	in()
-	r.pass(2500 * time.Millisecond)
+	authenticate()
+	r.advanceTime(2500 * time.Millisecond)
 	r.requestUnrecorded(1, handshake("PLAIN"))
-	r.query("a wrong password", 2, authenticating("\x00alice\x00bob"), lifetime)
+	r.query("a wrong password", 2, saslAuthenticateRequest("\x00alice\x00bob"), normalizeSessionLifetime)
 	r.query("a wrong password, then a question", 1, brokersOnly(1))
-	in()
-	r.pass(5 * time.Second)
+	authenticate()
+	r.advanceTime(5 * time.Second)
 	r.query("a question after the login ended", 1, brokersOnly(1))
-	in()
-	r.pass(5 * time.Second)
+	authenticate()
+	r.advanceTime(5 * time.Second)
 	r.query("a handshake after the login ended", 1, handshake("PLAIN"))
-	r.query("a login after the login ended", 2, authenticating("\x00alice\x00alice"), lifetime)
-	in()
-	r.pass(5 * time.Second)
+	r.query("a login after the login ended", 2, saslAuthenticateRequest("\x00alice\x00alice"), normalizeSessionLifetime)
+	authenticate()
+	r.advanceTime(5 * time.Second)
 	r.query("versions after the login ended", 4, versions())
 }

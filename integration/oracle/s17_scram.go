@@ -14,12 +14,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
-func init() { accessScenarios["17-logins-scram"] = loginsScram }
+func init() { accessScenarios["17-logins-scram"] = saslScram }
 
 // A scram is one exchange of SCRAM from the client's side.
 type scram struct {
-	mechanism int8   // 1 or 2, as the protocol counts them
-	bare      string // the first message without its header
+	mechanism       int8   // 1 or 2, as the protocol counts them
+	clientFirstBare string // the first message without its header
 }
 
 func (s scram) name() string { return []string{"", "SCRAM-SHA-256", "SCRAM-SHA-512"}[s.mechanism] }
@@ -43,8 +43,8 @@ func (s scram) mac(key []byte, text string) []byte {
 	return m.Sum(nil)
 }
 
-// last is the client's second message, and the signature that the server must give for it.
-func (s scram) last(password, challenge string) (message, signature string) {
+// clientFinal is the client's second message, and the signature that the server must give for it.
+func (s scram) clientFinal(password, challenge string) (message, signature string) {
 	f := map[string]string{}
 	for _, part := range strings.Split(challenge, ",") {
 		k, v, _ := strings.Cut(part, "=")
@@ -58,7 +58,7 @@ func (s scram) last(password, challenge string) (message, signature string) {
 	}
 	key := s.salted(password, salt, iterations)
 	without := "c=biws,r=" + f["r"]
-	text := s.bare + "," + challenge + "," + without
+	text := s.clientFirstBare + "," + challenge + "," + without
 	client := s.mac(key, "Client Key")
 	h := s.hash()()
 	h.Write(client)
@@ -70,54 +70,54 @@ func (s scram) last(password, challenge string) (message, signature string) {
 		"v=" + base64.StdEncoding.EncodeToString(s.mac(s.mac(key, "Server Key"), text))
 }
 
-// spoken shows what a SCRAM answer says as text, without what the server drew.
-func (r *run) spoken(signature string) func(kmsg.Response) {
+// normalizeScramMessage shows what a SCRAM response says as text, without the server's random nonce and salt.
+func (r *run) normalizeScramMessage(signature string) func(kmsg.Response) {
 	return func(resp kmsg.Response) {
 		a := resp.(*kmsg.SASLAuthenticateResponse)
-		lifetime(resp)
+		normalizeSessionLifetime(resp)
 		text := string(a.SASLAuthBytes)
 		if rest, ok := strings.CutPrefix(text, "r=oracle"); ok {
 			_, rest, _ = strings.Cut(rest, ",")
-			r.learn("SASLAuthBytes", a.SASLAuthBytes, "r=(the client's nonce and more),"+rest)
+			r.aliasValue("SASLAuthBytes", a.SASLAuthBytes, "r=(the client's nonce and more),"+rest)
 		} else if signature != "" && text == signature {
-			r.learn("SASLAuthBytes", a.SASLAuthBytes, "v=(the right signature)")
+			r.aliasValue("SASLAuthBytes", a.SASLAuthBytes, "v=(the right signature)")
 		} else if text != "" {
-			r.learn("SASLAuthBytes", a.SASLAuthBytes, text)
+			r.aliasValue("SASLAuthBytes", a.SASLAuthBytes, text)
 		}
 	}
 }
 
-// converse logs in with SCRAM in two questions.
-func (r *run) converse(step string, s scram, user, password string) {
+// authenticateScram authenticates with SCRAM in two requests.
+func (r *run) authenticateScram(step string, s scram, user, password string) {
 	r.reconnect()
 	r.requestUnrecorded(1, handshake(s.name()))
-	s.bare = "n=" + user + ",r=oracle"
+	s.clientFirstBare = "n=" + user + ",r=oracle"
 	var challenge string
-	r.query(step+": the first message", 2, authenticating("n,,"+s.bare), func(resp kmsg.Response) {
+	r.query(step+": the first message", 2, saslAuthenticateRequest("n,,"+s.clientFirstBare), func(resp kmsg.Response) {
 		challenge = string(resp.(*kmsg.SASLAuthenticateResponse).SASLAuthBytes)
-	}, r.spoken(""))
-	message, signature := s.last(password, challenge)
-	r.query(step+": the second message", 2, authenticating(message), r.spoken(signature))
+	}, r.normalizeScramMessage(""))
+	message, signature := s.clientFinal(password, challenge)
+	r.query(step+": the second message", 2, saslAuthenticateRequest(message), r.normalizeScramMessage(signature))
 }
 
-func loginsScram(r *run) {
+func saslScram(r *run) {
 	r.node()
 	admin := r.secondConn()
 	for m := int8(1); m <= 2; m++ {
-		admin.requestUnrecorded(0, upserting("dora", m, 4096, "salt of dora", "secret"))
+		admin.requestUnrecorded(0, upsertCredentialRequest("dora", m, 4096, "salt of dora", "secret"))
 	}
 	admin.barrier()
-	r.addr, r.wait = r.logins, 3*time.Second
+	r.addr, r.wait = r.saslAddr, 3*time.Second
 	for m := int8(1); m <= 2; m++ {
 		s := scram{mechanism: m}
-		in := func(step string) string { return step + ", " + s.name() }
-		r.converse(in("the right password"), s, "dora", "secret")
-		r.query(in("a question after the login"), 1, brokersOnly(1))
-		r.converse(in("a wrong password"), s, "dora", "wrong")
-		r.query(in("a question after a wrong password"), 1, brokersOnly(1))
-		r.converse(in("an unknown user"), s, "missing", "secret")
-		r.converse(in("a user of PLAIN"), s, "alice", "alice")
-		r.converse(in("an empty user"), s, "", "secret")
+		stepName := func(step string) string { return step + ", " + s.name() }
+		r.authenticateScram(stepName("the right password"), s, "dora", "secret")
+		r.query(stepName("a question after the login"), 1, brokersOnly(1))
+		r.authenticateScram(stepName("a wrong password"), s, "dora", "wrong")
+		r.query(stepName("a question after a wrong password"), 1, brokersOnly(1))
+		r.authenticateScram(stepName("an unknown user"), s, "missing", "secret")
+		r.authenticateScram(stepName("a user of PLAIN"), s, "alice", "alice")
+		r.authenticateScram(stepName("an empty user"), s, "", "secret")
 		for _, t := range []struct{ step, message string }{
 			{"no header", "n=dora,r=oracle"}, {"a wish for channel binding", "p=tls-unique,,n=dora,r=oracle"},
 			{"a client that could bind", "y,,n=dora,r=oracle"},
@@ -127,20 +127,21 @@ func loginsScram(r *run) {
 		} {
 			r.reconnect()
 			r.requestUnrecorded(1, handshake(s.name()))
-			r.query(in("a first message with "+t.step), 2, authenticating(t.message), r.spoken(""))
+			r.query(stepName("a first message with "+t.step), 2, saslAuthenticateRequest(t.message), r.normalizeScramMessage(""))
 		}
 		r.reconnect()
 		r.requestUnrecorded(1, handshake(s.name()))
-		r.requestUnrecorded(2, authenticating("n,,n=dora,r=oracle"))
-		r.query(in("a second message with another nonce"), 2, authenticating("c=biws,r=other,p=AAAA"), r.spoken(""))
+		r.requestUnrecorded(2, saslAuthenticateRequest("n,,n=dora,r=oracle"))
+		r.query(stepName("a second message with another nonce"), 2, saslAuthenticateRequest("c=biws,r=other,p=AAAA"),
+			r.normalizeScramMessage(""))
 		r.reconnect()
 		r.requestUnrecorded(1, handshake(s.name()))
-		r.requestUnrecorded(2, authenticating("n,,n=dora,r=oracle"))
-		r.query(in("the first message twice"), 2, authenticating("n,,n=dora,r=oracle"), r.spoken(""))
+		r.requestUnrecorded(2, saslAuthenticateRequest("n,,n=dora,r=oracle"))
+		r.query(stepName("the first message twice"), 2, saslAuthenticateRequest("n,,n=dora,r=oracle"), r.normalizeScramMessage(""))
 	}
 	for m := int8(1); m <= 2; m++ {
-		admin.requestUnrecorded(0, dropping("dora", m))
+		admin.requestUnrecorded(0, deleteCredentialRequest("dora", m))
 	}
 	admin.barrier()
-	r.converse("after the credentials were deleted", scram{mechanism: 1}, "dora", "secret")
+	r.authenticateScram("after the credentials were deleted", scram{mechanism: 1}, "dora", "secret")
 }

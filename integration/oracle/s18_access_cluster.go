@@ -10,7 +10,7 @@ import (
 
 func init() { accessScenarios["18-access-cluster"] = accessCluster }
 
-// accessCluster asks what belongs to no topic and no group, as users that have one right on the cluster each. A step holds
+// accessCluster sends the requests that concern no topic and no group, as users that have one permission on the cluster each. A step holds
 // the error codes for all of them.
 func accessCluster(r *run) {
 	node := r.node()
@@ -18,11 +18,11 @@ func accessCluster(r *run) {
 	r.awaitTxnCoordinator()
 	var bs []binding
 	for _, x := range aclOperations {
-		bs = append(bs, may("cluster-"+x.name, x.op, kmsg.ACLResourceTypeCluster, "kafka-cluster"))
+		bs = append(bs, allowACL("cluster-"+x.name, x.op, kmsg.ACLResourceTypeCluster, "kafka-cluster"))
 	}
-	r.createACLs(append(bs, may("bob", kmsg.ACLOperationAll, kmsg.ACLResourceTypeCluster, "kafka-cluster"),
-		may("bob", kmsg.ACLOperationAll, kmsg.ACLResourceTypeCluster, "kafka-cluster").denied(),
-		may("carol", kmsg.ACLOperationAll, kmsg.ACLResourceTypeCluster, "kafka-cluster").prefixed())...)
+	r.createACLs(append(bs, allowACL("bob", kmsg.ACLOperationAll, kmsg.ACLResourceTypeCluster, "kafka-cluster"),
+		allowACL("bob", kmsg.ACLOperationAll, kmsg.ACLResourceTypeCluster, "kafka-cluster").denied(),
+		allowACL("carol", kmsg.ACLOperationAll, kmsg.ACLResourceTypeCluster, "kafka-cluster").prefixed())...)
 	people := []*run{r.asUser("nobody")}
 	who := []string{"nobody"}
 	for _, x := range aclOperations {
@@ -37,7 +37,7 @@ func accessCluster(r *run) {
 				responses[who[i]] = "closed or silent"
 				continue
 			}
-			responses[who[i]] = verdicts(reflect.ValueOf(resp).Elem())
+			responses[who[i]] = errorCodes(reflect.ValueOf(resp).Elem())
 		}
 		r.record(Step{Name: step, API: kmsg.NameForKey(req.Key()), Version: v, Answer: responses})
 	}
@@ -48,7 +48,7 @@ func accessCluster(r *run) {
 	for i, p := range people {
 		rights := kmsg.NewPtrDescribeClusterRequest()
 		rights.IncludeClusterAuthorizedOperations = true
-		r.on(p, "the cluster with rights: "+who[i], 2, rights)
+		r.queryOn(p, "the cluster with rights: "+who[i], 2, rights)
 	}
 	each("describe log directories", 4, kmsg.NewPtrDescribeLogDirsRequest())
 	quorum := kmsg.NewPtrDescribeQuorumRequest()
@@ -56,20 +56,20 @@ func accessCluster(r *run) {
 	q.Topic, q.Partitions = "__cluster_metadata", []kmsg.DescribeQuorumRequestTopicPartition{kmsg.NewDescribeQuorumRequestTopicPartition()}
 	quorum.Topics = append(quorum.Topics, q)
 	each("describe the quorum", 2, quorum)
-	each("describe settings of a broker", 4, configsOf(ofBroker, broker, "message.max.bytes"))
-	loggers := configsOf(8, broker, "kafka")
+	each("describe settings of a broker", 4, describeConfigsRequest(ofBroker, broker, "message.max.bytes"))
+	loggers := describeConfigsRequest(8, broker, "kafka")
 	each("describe loggers of a broker", 4, loggers)
-	each("describe settings of client metrics", 4, configsOf(16, "x"))
-	altering := func(kind kmsg.ConfigResourceType, name, key, value string) *kmsg.IncrementalAlterConfigsRequest {
+	each("describe settings of client metrics", 4, describeConfigsRequest(16, "x"))
+	alterRequest := func(kind kmsg.ConfigResourceType, name, key, value string) *kmsg.IncrementalAlterConfigsRequest {
 		req := kmsg.NewPtrIncrementalAlterConfigsRequest()
-		x := changes(name, change{opSet, key, value})
+		x := incrementalAlterResource(name, change{opSet, key, value})
 		x.ResourceType = kind
 		req.Resources, req.ValidateOnly = append(req.Resources, x), true
 		return req
 	}
-	each("alter settings of a broker", 1, altering(ofBroker, broker, "message.max.bytes", "2000000"))
-	each("alter loggers of a broker", 1, altering(8, broker, "kafka", "INFO"))
-	each("alter settings of client metrics", 1, altering(16, "x", "interval.ms", "1000"))
+	each("alter settings of a broker", 1, alterRequest(ofBroker, broker, "message.max.bytes", "2000000"))
+	each("alter loggers of a broker", 1, alterRequest(8, broker, "kafka", "INFO"))
+	each("alter settings of client metrics", 1, alterRequest(16, "x", "interval.ms", "1000"))
 	each("list settings", 1, kmsg.NewPtrListConfigResourcesRequest())
 	move := kmsg.NewPtrAlterPartitionAssignmentsRequest()
 	move.TimeoutMillis = 5000
@@ -96,7 +96,7 @@ func accessCluster(r *run) {
 	dirs.Dirs = append(dirs.Dirs, d)
 	each("move a log to another directory", 2, dirs)
 	each("describe access rules", 3, allACLs())
-	each("create an access rule", 3, ruling(may("missing", kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, "missing")))
+	each("create an access rule", 3, createACLsRequest(allowACL("missing", kmsg.ACLOperationRead, kmsg.ACLResourceTypeTopic, "missing")))
 	each("delete access rules", 3, func() kmsg.Request {
 		req := kmsg.NewPtrDeleteACLsRequest()
 		f := kmsg.NewDeleteACLsRequestFilter()
@@ -121,7 +121,7 @@ func accessCluster(r *run) {
 	secrets.Users = append(secrets.Users, su)
 	each("describe SCRAM credentials of a user", 0, secrets)
 	people[0].wait = 2 * time.Second
-	r.on(people[0], "describe SCRAM credentials of all users without a right", 0, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest())
+	r.queryOn(people[0], "describe SCRAM credentials of all users without a right", 0, kmsg.NewPtrDescribeUserSCRAMCredentialsRequest())
 	people[0].wait = r.wait
 	scram := kmsg.NewPtrAlterUserSCRAMCredentialsRequest()
 	sd := kmsg.NewAlterUserSCRAMCredentialsRequestDeletion()
@@ -147,7 +147,7 @@ func accessCluster(r *run) {
 	each("versions", 4, versions())
 	find := kmsg.NewPtrFindCoordinatorRequest()
 	find.CoordinatorType, find.CoordinatorKeys = 2, []string{"g:AAAAAAAAAAAAAAAAAAAAAQ:0"}
-	r.waitFor(6, func() kmsg.Request { return find }, func(resp kmsg.Response) bool { // its topic is made at the first question
+	r.waitFor(6, func() kmsg.Request { return find }, func(resp kmsg.Response) bool { // its topic is made at the first request
 		return !notReady(resp.(*kmsg.FindCoordinatorResponse).Coordinators[0].ErrorCode)
 	})
 	each("find a coordinator of share group state", 6, find)
@@ -159,13 +159,13 @@ func accessCluster(r *run) {
 	brokersOf := metadataOf()
 	brokersOf.IncludeClusterAuthorizedOperations = true
 	for i, p := range people {
-		r.on(p, "metadata with rights on the cluster: "+who[i], 10, brokersOf)
+		r.queryOn(p, "metadata with rights on the cluster: "+who[i], 10, brokersOf)
 	}
 	r.deleteACLs()
 }
 
-// verdicts lists the error codes of an answer in their order, and which of its lists are empty.
-func verdicts(v reflect.Value) map[string]any {
+// errorCodes lists the error codes of a response in their order, and which of its lists are empty.
+func errorCodes(v reflect.Value) map[string]any {
 	m := map[string]any{}
 	var codes []any
 	var walk func(v reflect.Value)

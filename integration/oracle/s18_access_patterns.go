@@ -23,18 +23,20 @@ func accessPatterns(r *run) {
 			req kmsg.Request
 		}{
 			"describe": {12, metadataOf(t.name)}, "read": {12, fetch(t, 0)}, "write": {9, produce(-1, t, 0, oneRecord.bytes())},
-			"settings": {4, configsOf(ofTopic, t.name, "retention.ms")},
+			"settings": {4, describeConfigsRequest(ofTopic, t.name, "retention.ms")},
 		} {
 			if resp := alice.requestUnrecorded(q.v, q.req); resp != nil {
-				codes[name] = verdicts(reflect.ValueOf(resp).Elem())["codes"]
+				codes[name] = errorCodes(reflect.ValueOf(resp).Elem())["codes"]
 			}
 		}
 		r.record(Step{Name: step, Answer: codes})
 		r.deleteACLs()
 	}
-	one := func(op kmsg.ACLOperation) binding { return may("alice", op, topic, t.name) }
-	near := func(op kmsg.ACLOperation) binding { return may("alice", op, topic, t.name[:len(t.name)-2]).prefixed() }
-	everything := func(op kmsg.ACLOperation) binding { return may("alice", op, topic, "*") }
+	one := func(op kmsg.ACLOperation) binding { return allowACL("alice", op, topic, t.name) }
+	near := func(op kmsg.ACLOperation) binding {
+		return allowACL("alice", op, topic, t.name[:len(t.name)-2]).prefixed()
+	}
+	everything := func(op kmsg.ACLOperation) binding { return allowACL("alice", op, topic, "*") }
 	everyone := func(b binding) binding { b.principal = "User:*"; return b }
 	at := func(b binding, host string) binding { b.host = host; return b }
 	try("no rule")
@@ -42,9 +44,9 @@ func accessPatterns(r *run) {
 	try("write", one(write))
 	try("read by prefix", near(read))
 	try("read by a prefix that is the whole name", one(read).prefixed())
-	try("read by a prefix longer than the name", may("alice", read, topic, t.name+"x").prefixed())
+	try("read by a prefix longer than the name", allowACL("alice", read, topic, t.name+"x").prefixed())
 	try("read on every name", everything(read))
-	try("read on the name in capitals", may("alice", read, topic, strings.ToUpper(t.name)))
+	try("read on the name in capitals", allowACL("alice", read, topic, strings.ToUpper(t.name)))
 	try("read for everyone", everyone(one(read)))
 	try("read, denied by prefix", one(read), near(read).denied())
 	try("read by prefix, denied by name", near(read), one(read).denied())
@@ -61,6 +63,6 @@ func accessPatterns(r *run) {
 	try("read from another host", at(one(read), "10.0.0.1"))
 	try("read, denied from another host", one(read), at(one(read), "10.0.0.1").denied())
 	try("read, denied from this host", one(read), at(one(read), "127.0.0.1").denied())
-	try("read for another principal", may("bob", read, topic, t.name))
+	try("read for another principal", allowACL("bob", read, topic, t.name))
 	try("read for a group of principals of the same name", func() binding { b := one(read); b.principal = "Group:alice"; return b }())
 }

@@ -14,28 +14,28 @@ func accessRules(r *run) {
 	topic, group, cluster := kmsg.ACLResourceTypeTopic, kmsg.ACLResourceTypeGroup, kmsg.ACLResourceTypeCluster
 	read := kmsg.ACLOperationRead
 	settled := func(n int) { r.until("access rules", func() bool { return r.countACLs() == n }) }
-	arranged := func(resp kmsg.Response) {
+	sortACLs := func(resp kmsg.Response) {
 		switch a := resp.(type) {
 		case *kmsg.DescribeACLsResponse:
-			byName(a.Resources, func(x kmsg.DescribeACLsResponseResource) string {
+			sortByName(a.Resources, func(x kmsg.DescribeACLsResponseResource) string {
 				return fmt.Sprint(int(x.ResourceType), x.ResourceName, int(x.ResourcePatternType))
 			})
 			for i := range a.Resources {
-				byName(a.Resources[i].ACLs, func(x kmsg.DescribeACLsResponseResourceACL) string {
+				sortByName(a.Resources[i].ACLs, func(x kmsg.DescribeACLsResponseResourceACL) string {
 					return fmt.Sprint(x.Principal, x.Host, int(x.Operation), int(x.PermissionType))
 				})
 			}
 		case *kmsg.DeleteACLsResponse:
 			for i := range a.Results {
-				byName(a.Results[i].MatchingACLs, func(x kmsg.DeleteACLsResponseResultMatchingACL) string {
+				sortByName(a.Results[i].MatchingACLs, func(x kmsg.DeleteACLsResponseResultMatchingACL) string {
 					return fmt.Sprint(int(x.ResourceType), x.ResourceName, int(x.ResourcePatternType), x.Principal, x.Host,
 						int(x.Operation), int(x.PermissionType))
 				})
 			}
 		}
 	}
-	create := func(step string, bs ...binding) { r.query(step, 3, ruling(bs...)) }
-	alice := func(kind kmsg.ACLResourceType, name string) binding { return may("alice", read, kind, name) }
+	create := func(step string, bs ...binding) { r.query(step, 3, createACLsRequest(bs...)) }
+	alice := func(kind kmsg.ACLResourceType, name string) binding { return allowACL("alice", read, kind, name) }
 	with := func(b binding, edit func(*binding)) binding { edit(&b); return b }
 	a, b := r.topic("a"), r.topic("b")
 	create("no rule")
@@ -51,8 +51,8 @@ func accessRules(r *run) {
 	create("every name as a prefix", alice(topic, "*").prefixed())
 	create("a group, an id, a token and a user", alice(group, a),
 		alice(kmsg.ACLResourceTypeTransactionalId, a), alice(kmsg.ACLResourceTypeDelegationToken, a),
-		may("alice", kmsg.ACLOperationCreateTokens, kmsg.ACLResourceTypeUser, "User:bob"))
-	create("an operation that its resource does not know", may("alice", kmsg.ACLOperationClusterAction, topic, a))
+		allowACL("alice", kmsg.ACLOperationCreateTokens, kmsg.ACLResourceTypeUser, "User:bob"))
+	create("an operation that its resource does not know", allowACL("alice", kmsg.ACLOperationClusterAction, topic, a))
 	create("the cluster", alice(cluster, "kafka-cluster"))
 	create("the cluster under another name", alice(cluster, "other"))
 	create("the cluster with every name", alice(cluster, "*"))
@@ -61,11 +61,11 @@ func accessRules(r *run) {
 	create("an unknown resource", alice(0, a))
 	create("any resource", alice(1, a))
 	create("resource 99", alice(99, a))
-	create("an unknown operation", may("alice", 0, topic, a))
-	create("any operation", may("alice", 1, topic, a))
-	create("operation 99", may("alice", 99, topic, a))
-	create("an unknown verdict", with(alice(topic, a), func(b *binding) { b.verdict = 99 }))
-	create("any verdict", with(alice(topic, a), func(b *binding) { b.verdict = 1 }))
+	create("an unknown operation", allowACL("alice", 0, topic, a))
+	create("any operation", allowACL("alice", 1, topic, a))
+	create("operation 99", allowACL("alice", 99, topic, a))
+	create("an unknown verdict", with(alice(topic, a), func(b *binding) { b.permission = 99 }))
+	create("any verdict", with(alice(topic, a), func(b *binding) { b.permission = 1 }))
 	create("an unknown pattern", with(alice(topic, a), func(b *binding) { b.pattern = 99 }))
 	create("any pattern", with(alice(topic, a), func(b *binding) { b.pattern = 1 }))
 	create("a pattern that only filters have", with(alice(topic, a), func(b *binding) { b.pattern = 2 }))
@@ -75,19 +75,19 @@ func accessRules(r *run) {
 	for _, h := range []string{"127.0.0.1", "::1", "localhost", "10.0.0.0/8", "no host"} {
 		create(fmt.Sprintf("host %q", h), with(alice(topic, r.topic("h")), func(b *binding) { b.host = h }))
 	}
-	empty := ruling(alice(topic, r.topic("h")))
+	empty := createACLsRequest(alice(topic, r.topic("h")))
 	empty.Creations[0].Host = ""
 	r.query("an empty host", 3, empty)
-	create("a good and a bad rule", alice(topic, r.topic("good")), may("alice", 0, topic, a))
-	r.query("a new rule, v1", 1, ruling(alice(topic, r.topic("v1"))))
-	r.query("a prefix, v1", 1, ruling(alice(topic, r.topic("v1")).prefixed()))
+	create("a good and a bad rule", alice(topic, r.topic("good")), allowACL("alice", 0, topic, a))
+	r.query("a new rule, v1", 1, createACLsRequest(alice(topic, r.topic("v1"))))
+	r.query("a prefix, v1", 1, createACLsRequest(alice(topic, r.topic("v1")).prefixed()))
 	r.barrier()
-	r.query("all rules", 3, allACLs(), arranged)
+	r.query("all rules", 3, allACLs(), sortACLs)
 
 	find := func(step string, edit func(*kmsg.DescribeACLsRequest)) {
 		req := allACLs()
 		edit(req)
-		r.query(step, 3, req, arranged)
+		r.query(step, 3, req, sortACLs)
 	}
 	s := kmsg.StringPtr
 	find("rules of topics", func(q *kmsg.DescribeACLsRequest) { q.ResourceType = topic })
@@ -123,7 +123,7 @@ func accessRules(r *run) {
 			edit(&f)
 			req.Filters = append(req.Filters, f)
 		}
-		r.query(step, 3, req, arranged)
+		r.query(step, 3, req, sortACLs)
 	}
 	remove("deletes with no filter")
 	remove("deletes with a filter that matches nothing", func(f *kmsg.DeleteACLsRequestFilter) { f.Principal = s("User:missing") })
@@ -141,7 +141,7 @@ func accessRules(r *run) {
 		many[i] = alice(topic, r.topic(fmt.Sprintf("many-%d", i)))
 	}
 	counts := map[string]int{}
-	if resp, ok := r.requestUnrecorded(3, ruling(many...)).(*kmsg.CreateACLsResponse); ok {
+	if resp, ok := r.requestUnrecorded(3, createACLsRequest(many...)).(*kmsg.CreateACLsResponse); ok {
 		for _, x := range resp.Results {
 			counts[fmt.Sprint("error ", x.ErrorCode)]++
 		}

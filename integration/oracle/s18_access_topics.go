@@ -6,6 +6,7 @@ import (
 	"slices"
 	"strings"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -14,25 +15,25 @@ func init() {
 	accessScenarios["18-access-new-topics"] = accessNewTopics
 }
 
-// accessTopics asks about topics of which alice has one right each, for every API that names topics.
+// accessTopics queries topics of which alice has one permission each, for every API that names topics.
 func accessTopics(r *run) {
 	r.node()
 	r.unordered("Topics", "Resources", "Responses")
-	names := r.matrix(kmsg.ACLResourceTypeTopic)
+	names := r.createACLMatrix(kmsg.ACLResourceTypeTopic)
 	var ts []topicRef
 	for _, n := range names {
 		t := r.createTopic(strings.TrimPrefix(n, r.topic("")), 1)
-		r.fill(t, 0, oneRecord)
+		r.produceBatches(t, 0, oneRecord)
 		ts = append(ts, t)
 	}
-	missing := r.absent()
+	missing := r.unknownTopic()
 	all := append(ts[:len(ts):len(ts)], missing)
 	alice := r.asUser("alice")
-	request := func(step string, v int16, req kmsg.Request, looks ...func(kmsg.Response)) {
-		r.on(alice, step, v, req, looks...)
+	request := func(step string, v int16, req kmsg.Request, normalizers ...func(kmsg.Response)) {
+		r.queryOn(alice, step, v, req, normalizers...)
 	}
 
-	look := func(ops bool, ids bool) *kmsg.MetadataRequest {
+	metadataRequest := func(ops bool, ids bool) *kmsg.MetadataRequest {
 		req := metadataOf()
 		req.IncludeTopicAuthorizedOperations, req.IncludeClusterAuthorizedOperations = ops, ops
 		for _, t := range all {
@@ -46,14 +47,14 @@ func accessTopics(r *run) {
 		}
 		return req
 	}
-	request("metadata by name", 13, look(false, false))
-	request("metadata by name with rights", 10, look(true, false))
-	request("metadata by name, v1", 1, look(false, false))
-	request("metadata by id", 13, look(false, true))
+	request("metadata by name", 13, metadataRequest(false, false))
+	request("metadata by name with rights", 10, metadataRequest(true, false))
+	request("metadata by name, v1", 1, metadataRequest(false, false))
+	request("metadata by id", 13, metadataRequest(false, true))
 	every := metadataOf()
 	every.Topics = nil
 	request("metadata of all topics: those without the right are left out", 13, every)
-	r.on(r.asUser("nobody"), "metadata of all topics for nobody", 13, every)
+	r.queryOn(r.asUser("nobody"), "metadata of all topics for nobody", 13, every)
 	creating := metadataOf(missing.name)
 	creating.AllowAutoTopicCreation = true
 	request("metadata that may create a topic", 13, creating)
@@ -79,12 +80,12 @@ func accessTopics(r *run) {
 		what string
 		v    int16
 	}{{"produce by name", 12}, {"produce by id", 13}} {
-		if r.on(alice, by.what, by.v, write(-1)) != nil {
+		if r.queryOn(alice, by.what, by.v, write(-1)) != nil {
 			continue
 		}
-		for _, t := range ts { // a server without this version: later answers count on the records
+		for _, t := range ts { // a server without this version: later responses count on the records
 			if slices.Contains([]string{"may-write", "may-all", "prefix-all", "all-but-describe"}, strings.TrimPrefix(t.name, r.topic(""))) {
-				r.fill(t, 0, oneRecord)
+				r.produceBatches(t, 0, oneRecord)
 			}
 		}
 	}
@@ -112,12 +113,12 @@ func accessTopics(r *run) {
 	for _, t := range all {
 		offsets.Topics = append(offsets.Topics, listOffsets(t, 0, latest).Topics...)
 		epochs.Topics = append(epochs.Topics, epochEnd(t, 0, 0, -1).Topics...)
-		producers.Topics = append(producers.Topics, producersOf(t.name, 0).Topics...)
+		producers.Topics = append(producers.Topics, describeProducersRequest(t.name, 0).Topics...)
 		purge.Topics = append(purge.Topics, deleteRecords(t, 0, 1).Topics...)
-		grow.Topics = append(grow.Topics, growth(t.name, 2))
-		settings.Resources = append(settings.Resources, configsWanted(ofTopic, t.name, "retention.ms"))
-		alter.Resources = append(alter.Resources, changes(t.name, change{opSet, "retention.ms", "5"}))
-		replace.Resources = append(replace.Resources, alteration(t.name, config{"retention.ms", "5"}))
+		grow.Topics = append(grow.Topics, partitionIncrease(t.name, 2))
+		settings.Resources = append(settings.Resources, describeConfigsResource(ofTopic, t.name, "retention.ms"))
+		alter.Resources = append(alter.Resources, incrementalAlterResource(t.name, change{opSet, "retention.ms", "5"}))
+		replace.Resources = append(replace.Resources, alterConfigsResource(t.name, config{"retention.ms", "5"}))
 	}
 	request("list offsets", 9, offsets)
 	request("offsets for leader epochs", 4, epochs)
@@ -129,12 +130,12 @@ func accessTopics(r *run) {
 	grow.ValidateOnly = true
 	request("create partitions", 3, grow)
 
-	r.createACLs(may("alice", kmsg.ACLOperationAll, kmsg.ACLResourceTypeGroup, r.topic("")).prefixed())
+	r.createACLs(allowACL("alice", kmsg.ACLOperationAll, kmsg.ACLResourceTypeGroup, r.topic("")).prefixed())
 	share, consumer := r.topic("share"), r.topic("consumer")
 	r.awaitGroupCoordinator()
 	for i, t := range append(all[:7:7], missing) {
 		member := fmt.Sprintf("AAAAAAAAAAAAAAAAAAA%02dQ", i)
-		request("a consumer subscribes to "+t.name, 1, firstHeartbeat(consumer, member, t.name), unassigned, level)
+		request("a consumer subscribes to "+t.name, 1, firstHeartbeat(consumer, member, t.name), dropAssignment, normalizeEpochs)
 		r.requestUnrecorded(1, idleHeartbeat(consumer, member, -1))
 	}
 	request("a share group member subscribes without a right", 1, joinShareGroup(share, memberA, ts[0].name))
@@ -142,38 +143,38 @@ func accessTopics(r *run) {
 	pattern := firstHeartbeat(consumer, memberB)
 	pattern.SubscribedTopicRegex = kmsg.StringPtr(r.topic("") + ".*")
 	var got kmsg.ConsumerGroupHeartbeatResponse
-	request("a consumer subscribes to a pattern", 1, pattern, r.learnHeartbeat("B", &got), unassigned, level)
+	request("a consumer subscribes to a pattern", 1, pattern, r.captureHeartbeat("B", &got), dropAssignment, normalizeEpochs)
 	r.until("the pattern is resolved", func() bool {
 		if a := alice.requestUnrecorded(1, idleHeartbeat(consumer, memberB, got.MemberEpoch)); a != nil {
 			keepAssignment(&got)(a)
 		}
-		return holds(&got)
+		return hasAssignment(&got)
 	})
 	r.sortResponse(&got)
 	r.record(Step{Name: "which of the topics the pattern found", API: "ConsumerGroupHeartbeat", Version: 1,
-		Answer: r.normal("", reflect.ValueOf(got.Assignment))})
+		Answer: r.normalize("", reflect.ValueOf(got.Assignment))})
 	r.requestUnrecorded(1, idleHeartbeat(consumer, memberB, -1))
 
-	marks := func(offset int64) (l []committedOffset) {
+	offsetsToCommit := func(offset int64) (l []committedOffset) {
 		for _, t := range all {
 			l = append(l, committedOffset{t.name, t.id, 0, offset, ""})
 		}
 		return l
 	}
 	g := r.topic("plain")
-	request("commit offsets", 9, committing(g, "", -1, marks(1)...))
-	request("commit offsets by topic id", 10, committing(g, "", -1, marks(2)...))
-	r.requestUnrecorded(9, committing(g, "", -1, marks(3)[:len(ts)]...))
+	request("commit offsets", 9, offsetCommitRequest(g, "", -1, offsetsToCommit(1)...))
+	request("commit offsets by topic id", 10, offsetCommitRequest(g, "", -1, offsetsToCommit(2)...))
+	r.requestUnrecorded(9, offsetCommitRequest(g, "", -1, offsetsToCommit(3)[:len(ts)]...))
 	wanted := func() *kmsg.OffsetFetchRequest {
-		req := fetchingOffsets(g, all[0].name, all[0].id, 0)
+		req := offsetFetchRequest(g, all[0].name, all[0].id, 0)
 		for _, t := range all[1:] {
-			req.Groups[0].Topics = append(req.Groups[0].Topics, fetchingOffsets(g, t.name, t.id, 0).Groups[0].Topics...)
+			req.Groups[0].Topics = append(req.Groups[0].Topics, offsetFetchRequest(g, t.name, t.id, 0).Groups[0].Topics...)
 		}
 		return req
 	}
 	request("fetch offsets", 9, wanted())
 	request("fetch offsets by topic id", 10, wanted())
-	request("fetch all offsets of the group: those without the right are left out", 9, fetchingOffsets(g, "", [16]byte{}))
+	request("fetch all offsets of the group: those without the right are left out", 9, offsetFetchRequest(g, "", [16]byte{}))
 	forget := deleteOffsets(g, all[0].name, 0)
 	for _, t := range all[1:] {
 		forget.Topics = append(forget.Topics, deleteOffsets(g, t.name, 0).Topics...)
@@ -204,16 +205,16 @@ func accessTopics(r *run) {
 	r.deleteACLs()
 }
 
-// accessNewTopics creates topics, which takes a right on the name or on the cluster.
+// accessNewTopics creates topics, which takes a permission on the name or on the cluster.
 func accessNewTopics(r *run) {
 	r.node()
 	r.unordered("Topics")
-	names := r.matrix(kmsg.ACLResourceTypeTopic)
-	r.createACLs(may("alice", kmsg.ACLOperationDescribeConfigs, kmsg.ACLResourceTypeTopic, r.topic("prefix-")).prefixed(),
-		may("cluster-create", kmsg.ACLOperationCreate, kmsg.ACLResourceTypeCluster, "kafka-cluster"))
-	making := func(check bool) *kmsg.CreateTopicsRequest {
+	names := r.createACLMatrix(kmsg.ACLResourceTypeTopic)
+	r.createACLs(allowACL("alice", kmsg.ACLOperationDescribeConfigs, kmsg.ACLResourceTypeTopic, r.topic("prefix-")).prefixed(),
+		allowACL("cluster-create", kmsg.ACLOperationCreate, kmsg.ACLResourceTypeCluster, "kafka-cluster"))
+	createRequest := func(dryRun bool) *kmsg.CreateTopicsRequest {
 		req := createTopics()
-		req.ValidateOnly = check
+		req.ValidateOnly = dryRun
 		for _, n := range names {
 			req.Topics = append(req.Topics, topicCreation(n, 1, config{"retention.ms", "60000"}))
 		}
@@ -222,25 +223,25 @@ func accessNewTopics(r *run) {
 	ids := func(resp kmsg.Response) {
 		for _, t := range resp.(*kmsg.CreateTopicsResponse).Topics {
 			if t.TopicID != [16]byte{} {
-				r.learn("", t.TopicID, "id of "+t.Topic)
+				r.aliasValue("", t.TopicID, "id of "+t.Topic)
 			}
 		}
 	}
 	alice := r.asUser("alice")
-	r.on(alice, "creates topics, only checked", 7, making(true), ids)
-	r.on(alice, "creates topics", 7, making(false), ids, brief)
-	r.on(alice, "creates topics again", 7, making(false), ids, brief)
-	r.on(r.asUser("nobody"), "nobody creates topics that exist and others", 7, making(false), ids, brief)
-	r.on(r.asUser("cluster-create"), "the right on the cluster creates all", 7, making(false), ids, brief)
+	r.queryOn(alice, "creates topics, only checked", 7, createRequest(validateOnly), ids)
+	r.queryOn(alice, "creates topics", 7, createRequest(applyChange), ids, keepFirstConfig)
+	r.queryOn(alice, "creates topics again", 7, createRequest(applyChange), ids, keepFirstConfig)
+	r.queryOn(r.asUser("nobody"), "nobody creates topics that exist and others", 7, createRequest(applyChange), ids, keepFirstConfig)
+	r.queryOn(r.asUser("cluster-create"), "the right on the cluster creates all", 7, createRequest(applyChange), ids, keepFirstConfig)
 	r.deleteACLs()
 }
 
-// brief keeps the first setting of each new topic.
-func brief(resp kmsg.Response) {
+// keepFirstConfig keeps the first setting of each new topic.
+func keepFirstConfig(resp kmsg.Response) {
 	a := resp.(*kmsg.CreateTopicsResponse)
 	for i := range a.Topics {
 		if c := a.Topics[i].Configs; len(c) > 1 {
-			byName(c, func(c kmsg.CreateTopicsResponseTopicConfig) string { return c.Name })
+			sortByName(c, func(c kmsg.CreateTopicsResponseTopicConfig) string { return c.Name })
 			a.Topics[i].Configs = c[:1]
 		}
 	}
@@ -261,20 +262,24 @@ func (r *run) shareTopics(alice *run, all []topicRef) {
 		offsets.Groups[0].Topics = append(offsets.Groups[0].Topics, shareOffsetsIn(t.name, 0))
 		forget.Topics = append(forget.Topics, deleteShareOffsets(g, t.name).Topics...)
 	}
-	known := len(all) - 1 // an unknown id is a question of its own: Kafka stumbles over it
+	known := len(all) - 1 // an unknown id is a request of its own: Kafka would fail the whole request
 	strange := shareFetch(g, memberA, 0, all[known], 0)
-	r.on(alice, "fetch records of an unknown topic id as a share group", 2, strange)
+	r.queryOn(alice, "fetch records of an unknown topic id as a share group", 2, strange)
 	read.Topics, acks.Topics = read.Topics[:known], acks.Topics[:known]
-	r.on(alice, "fetch records as a share group: what is refused", 2, read, func(resp kmsg.Response) {
+	r.queryOn(alice, "fetch records as a share group: what is refused", 2, read, func(resp kmsg.Response) {
 		a := resp.(*kmsg.ShareFetchResponse)
-		a.Topics = kept(a.Topics, func(t kmsg.ShareFetchResponseTopic) bool { return t.Partitions[0].ErrorCode == 29 })
+		a.Topics = filterOrNil(a.Topics, func(t kmsg.ShareFetchResponseTopic) bool {
+			return t.Partitions[0].ErrorCode == kerr.TopicAuthorizationFailed.Code
+		})
 	})
-	r.on(alice, "acknowledge records as a share group: what is refused", 2, acks, func(resp kmsg.Response) {
+	r.queryOn(alice, "acknowledge records as a share group: what is refused", 2, acks, func(resp kmsg.Response) {
 		a := resp.(*kmsg.ShareAcknowledgeResponse)
-		a.Topics = kept(a.Topics, func(t kmsg.ShareAcknowledgeResponseTopic) bool { return t.Partitions[0].ErrorCode == 29 })
+		a.Topics = filterOrNil(a.Topics, func(t kmsg.ShareAcknowledgeResponseTopic) bool {
+			return t.Partitions[0].ErrorCode == kerr.TopicAuthorizationFailed.Code
+		})
 	})
-	r.on(alice, "move the start of a share group", 0, move)
-	r.on(alice, "offsets of a share group", 1, offsets)
-	r.on(alice, "all offsets of a share group: topics without a right are left out", 1, describeShareOffsets(g))
-	r.on(alice, "delete offsets of a share group", 0, forget)
+	r.queryOn(alice, "move the start of a share group", 0, move)
+	r.queryOn(alice, "offsets of a share group", 1, offsets)
+	r.queryOn(alice, "all offsets of a share group: topics without a right are left out", 1, describeShareOffsets(g))
+	r.queryOn(alice, "delete offsets of a share group", 0, forget)
 }

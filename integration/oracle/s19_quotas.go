@@ -16,9 +16,9 @@ func init() {
 }
 
 // An owner is whom a quota is for: kind, name, kind, name. The name null stands for the default.
-type owner []string
+type quotaEntity []string
 
-func quotaOps(who owner, ops ...kmsg.AlterClientQuotasRequestEntryOp) kmsg.AlterClientQuotasRequestEntry {
+func quotaOps(who quotaEntity, ops ...kmsg.AlterClientQuotasRequestEntryOp) kmsg.AlterClientQuotasRequestEntry {
 	e := kmsg.NewAlterClientQuotasRequestEntry()
 	for i := 0; i+1 < len(who); i += 2 {
 		x := kmsg.NewAlterClientQuotasRequestEntryEntity()
@@ -32,19 +32,19 @@ func quotaOps(who owner, ops ...kmsg.AlterClientQuotasRequestEntryOp) kmsg.Alter
 	return e
 }
 
-func limit(key string, value float64) kmsg.AlterClientQuotasRequestEntryOp {
+func setQuota(key string, value float64) kmsg.AlterClientQuotasRequestEntryOp {
 	o := kmsg.NewAlterClientQuotasRequestEntryOp()
 	o.Key, o.Value = key, value
 	return o
 }
 
-func unlimited(key string) kmsg.AlterClientQuotasRequestEntryOp {
-	o := limit(key, 0)
+func removeQuota(key string) kmsg.AlterClientQuotasRequestEntryOp {
+	o := setQuota(key, 0)
 	o.Remove = true
 	return o
 }
 
-func limiting(entries ...kmsg.AlterClientQuotasRequestEntry) *kmsg.AlterClientQuotasRequest {
+func alterQuotasRequest(entries ...kmsg.AlterClientQuotasRequestEntry) *kmsg.AlterClientQuotasRequest {
 	req := kmsg.NewPtrAlterClientQuotasRequest()
 	req.Entries = entries
 	return req
@@ -57,7 +57,7 @@ type match struct {
 	name string
 }
 
-func limitsOf(strict bool, ms ...match) *kmsg.DescribeClientQuotasRequest {
+func describeQuotasRequest(strict bool, ms ...match) *kmsg.DescribeClientQuotasRequest {
 	req := kmsg.NewPtrDescribeClientQuotasRequest()
 	req.Strict = strict
 	for _, m := range ms {
@@ -74,10 +74,10 @@ func limitsOf(strict bool, ms ...match) *kmsg.DescribeClientQuotasRequest {
 func sortedQuotas(resp kmsg.Response) {
 	a := resp.(*kmsg.DescribeClientQuotasResponse)
 	for i := range a.Entries {
-		byName(a.Entries[i].Entity, func(x kmsg.DescribeClientQuotasResponseEntryEntity) string { return x.Type })
-		byName(a.Entries[i].Values, func(x kmsg.DescribeClientQuotasResponseEntryValue) string { return x.Key })
+		sortByName(a.Entries[i].Entity, func(x kmsg.DescribeClientQuotasResponseEntryEntity) string { return x.Type })
+		sortByName(a.Entries[i].Values, func(x kmsg.DescribeClientQuotasResponseEntryValue) string { return x.Key })
 	}
-	byName(a.Entries, func(e kmsg.DescribeClientQuotasResponseEntry) string {
+	sortByName(a.Entries, func(e kmsg.DescribeClientQuotasResponseEntry) string {
 		s := ""
 		for _, x := range e.Entity {
 			if s += x.Type + "="; x.Name != nil {
@@ -99,89 +99,92 @@ func quotas(r *run) {
 		connections = "connection_creation_rate"
 	)
 	alter := func(step string, entries ...kmsg.AlterClientQuotasRequestEntry) {
-		r.query(step, 1, limiting(entries...))
+		r.query(step, 1, alterQuotasRequest(entries...))
 	}
 	alter("nothing")
-	alter("a user", quotaOps(owner{"user", "u1"}, limit(produce, 1e9)))
-	alter("a user and a client id", quotaOps(owner{"user", "u1", "client-id", "c1"}, limit(produce, 2e9), limit(fetch, 2e9)))
-	alter("a client id and a user, in the other order", quotaOps(owner{"client-id", "c2", "user", "u1"}, limit(produce, 2e9)))
-	alter("a client id", quotaOps(owner{"client-id", "c1"}, limit(request, 200)))
-	alter("the default user", quotaOps(owner{"user", null}, limit(produce, 3e9)))
-	alter("the default user with a client id", quotaOps(owner{"user", null, "client-id", "c1"}, limit(produce, 4e9)))
-	alter("a user with the default client id", quotaOps(owner{"user", "u1", "client-id", null}, limit(produce, 5e9)))
-	alter("both defaults", quotaOps(owner{"user", null, "client-id", null}, limit(produce, 6e9)))
-	alter("an address", quotaOps(owner{"ip", "10.0.0.1"}, limit(connections, 5)))
-	alter("the default address", quotaOps(owner{"ip", null}, limit(connections, 1e6)))
-	alter("an address of version 6", quotaOps(owner{"ip", "::1"}, limit(connections, 1e6)))
+	alter("a user", quotaOps(quotaEntity{"user", "u1"}, setQuota(produce, 1e9)))
+	alter("a user and a client id", quotaOps(quotaEntity{"user", "u1", "client-id", "c1"}, setQuota(produce, 2e9), setQuota(fetch, 2e9)))
+	alter("a client id and a user, in the other order", quotaOps(quotaEntity{"client-id", "c2", "user", "u1"}, setQuota(produce, 2e9)))
+	alter("a client id", quotaOps(quotaEntity{"client-id", "c1"}, setQuota(request, 200)))
+	alter("the default user", quotaOps(quotaEntity{"user", null}, setQuota(produce, 3e9)))
+	alter("the default user with a client id", quotaOps(quotaEntity{"user", null, "client-id", "c1"}, setQuota(produce, 4e9)))
+	alter("a user with the default client id", quotaOps(quotaEntity{"user", "u1", "client-id", null}, setQuota(produce, 5e9)))
+	alter("both defaults", quotaOps(quotaEntity{"user", null, "client-id", null}, setQuota(produce, 6e9)))
+	alter("an address", quotaOps(quotaEntity{"ip", "10.0.0.1"}, setQuota(connections, 5)))
+	alter("the default address", quotaOps(quotaEntity{"ip", null}, setQuota(connections, 1e6)))
+	alter("an address of version 6", quotaOps(quotaEntity{"ip", "::1"}, setQuota(connections, 1e6)))
 	r.barrier()
-	r.query("all quotas", 1, limitsOf(false), sortedQuotas)
-	r.query("all quotas, v0", 0, limitsOf(false), sortedQuotas)
+	r.query("all quotas", 1, describeQuotasRequest(false), sortedQuotas)
+	r.query("all quotas, v0", 0, describeQuotasRequest(false), sortedQuotas)
 	for _, strict := range []bool{false, true} {
-		in := func(step string) string { return fmt.Sprintf("%s, strict %v", step, strict) }
-		r.query(in("quotas of a user"), 1, limitsOf(strict, match{"user", 0, "u1"}), sortedQuotas)
-		r.query(in("quotas of the default user"), 1, limitsOf(strict, match{"user", 1, ""}), sortedQuotas)
-		r.query(in("quotas of any user"), 1, limitsOf(strict, match{"user", 2, ""}), sortedQuotas)
-		r.query(in("quotas of any client id"), 1, limitsOf(strict, match{"client-id", 2, ""}), sortedQuotas)
-		r.query(in("quotas of a user with any client id"), 1, limitsOf(strict, match{"user", 0, "u1"}, match{"client-id", 2, ""}), sortedQuotas)
-		r.query(in("quotas of any address"), 1, limitsOf(strict, match{"ip", 2, ""}), sortedQuotas)
-		r.query(in("quotas of a user without any"), 1, limitsOf(strict, match{"user", 0, "missing"}), sortedQuotas)
-		r.query(in("no component"), 1, limitsOf(strict), sortedQuotas)
+		stepName := func(step string) string { return fmt.Sprintf("%s, strict %v", step, strict) }
+		r.query(stepName("quotas of a user"), 1, describeQuotasRequest(strict, match{"user", 0, "u1"}), sortedQuotas)
+		r.query(stepName("quotas of the default user"), 1, describeQuotasRequest(strict, match{"user", 1, ""}), sortedQuotas)
+		r.query(stepName("quotas of any user"), 1, describeQuotasRequest(strict, match{"user", 2, ""}), sortedQuotas)
+		r.query(stepName("quotas of any client id"), 1, describeQuotasRequest(strict, match{"client-id", 2, ""}), sortedQuotas)
+		r.query(stepName("quotas of a user with any client id"), 1,
+			describeQuotasRequest(strict, match{"user", 0, "u1"}, match{"client-id", 2, ""}), sortedQuotas)
+		r.query(stepName("quotas of any address"), 1, describeQuotasRequest(strict, match{"ip", 2, ""}), sortedQuotas)
+		r.query(stepName("quotas of a user without any"), 1, describeQuotasRequest(strict, match{"user", 0, "missing"}), sortedQuotas)
+		r.query(stepName("no component"), 1, describeQuotasRequest(strict), sortedQuotas)
 	}
-	r.query("quotas of a user and an address", 1, limitsOf(false, match{"user", 2, ""}, match{"ip", 2, ""}))
-	r.query("quotas of the same kind twice", 1, limitsOf(false, match{"user", 2, ""}, match{"user", 1, ""}))
+	r.query("quotas of a user and an address", 1, describeQuotasRequest(false, match{"user", 2, ""}, match{"ip", 2, ""}))
+	r.query("quotas of the same kind twice", 1, describeQuotasRequest(false, match{"user", 2, ""}, match{"user", 1, ""}))
 
-	alter("an unknown key", quotaOps(owner{"user", "u1"}, limit("no.such.key", 1)))
-	alter("a key of addresses for a user", quotaOps(owner{"user", "u1"}, limit(connections, 1)))
-	alter("a key of users for an address", quotaOps(owner{"ip", "10.0.0.1"}, limit(produce, 1)))
-	alter("a value of 0", quotaOps(owner{"user", "u2"}, limit(produce, 0)))
-	alter("a value of -1", quotaOps(owner{"user", "u2"}, limit(produce, -1)))
-	alter("a value of 0.5 for whole bytes", quotaOps(owner{"user", "u2"}, limit(produce, 0.5)))
-	alter("a value of 0.5 for a percentage", quotaOps(owner{"user", "u2"}, limit(request, 0.5)))
-	alter("a value that is no number", quotaOps(owner{"user", "u2"}, limit(produce, math.NaN())))
-	alter("a value without end", quotaOps(owner{"user", "u2"}, limit(produce, math.Inf(1))))
-	alter("a value beyond 64 bits", quotaOps(owner{"user", "u2"}, limit(produce, 1e20)))
-	alter("half a connection", quotaOps(owner{"ip", "10.0.0.2"}, limit(connections, 0.5)))
-	alter("an address that is none", quotaOps(owner{"ip", "no address"}, limit(connections, 1)))
-	alter("a name of a host", quotaOps(owner{"ip", "localhost"}, limit(connections, 1e6)))
-	alter("an unknown kind", quotaOps(owner{"planet", "x"}, limit(produce, 1)))
-	alter("an empty kind", quotaOps(owner{"", "x"}, limit(produce, 1)))
-	alter("an empty name", quotaOps(owner{"user", ""}, limit(produce, 1e9)))
-	alter("nobody", quotaOps(owner{}, limit(produce, 1)))
-	alter("a user and an address", quotaOps(owner{"user", "u1", "ip", "10.0.0.1"}, limit(produce, 1)))
-	alter("a client id and an address", quotaOps(owner{"client-id", "c1", "ip", "10.0.0.1"}, limit(produce, 1)))
-	alter("the same kind twice", quotaOps(owner{"user", "u1", "user", "u2"}, limit(produce, 1e9)))
-	alter("the same owner twice", quotaOps(owner{"user", "u3"}, limit(produce, 1e9)), quotaOps(owner{"user", "u3"}, limit(produce, 2e9)))
-	alter("the same key twice", quotaOps(owner{"user", "u4"}, limit(produce, 1e9), limit(produce, 2e9)))
-	alter("no key", quotaOps(owner{"user", "u5"}))
-	alter("removes a key", quotaOps(owner{"user", "u1"}, unlimited(produce)))
-	alter("removes a key that is not set", quotaOps(owner{"user", "u1"}, unlimited(produce)))
-	alter("removes an unknown key", quotaOps(owner{"user", "u1"}, unlimited("no.such.key")))
-	alter("a good and a bad one", quotaOps(owner{"user", "u6"}, limit(produce, 1e9)), quotaOps(owner{"user", "u7"}, limit("no.such.key", 1)))
-	alter("a good and a bad key of one owner", quotaOps(owner{"user", "u8"}, limit(produce, 1e9), limit("no.such.key", 1)))
-	checked := limiting(quotaOps(owner{"user", "u9"}, limit(mutation, 100)))
+	alter("an unknown key", quotaOps(quotaEntity{"user", "u1"}, setQuota("no.such.key", 1)))
+	alter("a key of addresses for a user", quotaOps(quotaEntity{"user", "u1"}, setQuota(connections, 1)))
+	alter("a key of users for an address", quotaOps(quotaEntity{"ip", "10.0.0.1"}, setQuota(produce, 1)))
+	alter("a value of 0", quotaOps(quotaEntity{"user", "u2"}, setQuota(produce, 0)))
+	alter("a value of -1", quotaOps(quotaEntity{"user", "u2"}, setQuota(produce, -1)))
+	alter("a value of 0.5 for whole bytes", quotaOps(quotaEntity{"user", "u2"}, setQuota(produce, 0.5)))
+	alter("a value of 0.5 for a percentage", quotaOps(quotaEntity{"user", "u2"}, setQuota(request, 0.5)))
+	alter("a value that is no number", quotaOps(quotaEntity{"user", "u2"}, setQuota(produce, math.NaN())))
+	alter("a value without end", quotaOps(quotaEntity{"user", "u2"}, setQuota(produce, math.Inf(1))))
+	alter("a value beyond 64 bits", quotaOps(quotaEntity{"user", "u2"}, setQuota(produce, 1e20)))
+	alter("half a connection", quotaOps(quotaEntity{"ip", "10.0.0.2"}, setQuota(connections, 0.5)))
+	alter("an address that is none", quotaOps(quotaEntity{"ip", "no address"}, setQuota(connections, 1)))
+	alter("a name of a host", quotaOps(quotaEntity{"ip", "localhost"}, setQuota(connections, 1e6)))
+	alter("an unknown kind", quotaOps(quotaEntity{"planet", "x"}, setQuota(produce, 1)))
+	alter("an empty kind", quotaOps(quotaEntity{"", "x"}, setQuota(produce, 1)))
+	alter("an empty name", quotaOps(quotaEntity{"user", ""}, setQuota(produce, 1e9)))
+	alter("nobody", quotaOps(quotaEntity{}, setQuota(produce, 1)))
+	alter("a user and an address", quotaOps(quotaEntity{"user", "u1", "ip", "10.0.0.1"}, setQuota(produce, 1)))
+	alter("a client id and an address", quotaOps(quotaEntity{"client-id", "c1", "ip", "10.0.0.1"}, setQuota(produce, 1)))
+	alter("the same kind twice", quotaOps(quotaEntity{"user", "u1", "user", "u2"}, setQuota(produce, 1e9)))
+	alter("the same owner twice", quotaOps(quotaEntity{"user", "u3"}, setQuota(produce, 1e9)),
+		quotaOps(quotaEntity{"user", "u3"}, setQuota(produce, 2e9)))
+	alter("the same key twice", quotaOps(quotaEntity{"user", "u4"}, setQuota(produce, 1e9), setQuota(produce, 2e9)))
+	alter("no key", quotaOps(quotaEntity{"user", "u5"}))
+	alter("removes a key", quotaOps(quotaEntity{"user", "u1"}, removeQuota(produce)))
+	alter("removes a key that is not set", quotaOps(quotaEntity{"user", "u1"}, removeQuota(produce)))
+	alter("removes an unknown key", quotaOps(quotaEntity{"user", "u1"}, removeQuota("no.such.key")))
+	alter("a good and a bad one", quotaOps(quotaEntity{"user", "u6"}, setQuota(produce, 1e9)),
+		quotaOps(quotaEntity{"user", "u7"}, setQuota("no.such.key", 1)))
+	alter("a good and a bad key of one owner", quotaOps(quotaEntity{"user", "u8"}, setQuota(produce, 1e9), setQuota("no.such.key", 1)))
+	checked := alterQuotasRequest(quotaOps(quotaEntity{"user", "u9"}, setQuota(mutation, 100)))
 	checked.ValidateOnly = true
 	r.query("only checked", 1, checked)
-	r.query("v0", 0, limiting(quotaOps(owner{"user", "u10"}, limit(mutation, 100))))
+	r.query("v0", 0, alterQuotasRequest(quotaOps(quotaEntity{"user", "u10"}, setQuota(mutation, 100))))
 	r.barrier()
-	r.query("all quotas at the end", 1, limitsOf(false), sortedQuotas)
-	r.noQuotas()
+	r.query("all quotas at the end", 1, describeQuotasRequest(false), sortedQuotas)
+	r.removeAllQuotas()
 }
 
-// takenIn waits until the broker acts on a change of quotas. It does so after it shows topics of the same moment.
-func (r *run) takenIn(change string) {
+// waitForQuotaChange waits until the broker acts on a change of quotas. It does so after it shows topics of the same moment.
+func (r *run) waitForQuotaChange(change string) {
 	r.newTopic("after-"+change, 1)
 	r.newTopic("later-after-"+change, 1)
 }
 
-// noQuotas removes every quota without recording that.
-func (r *run) noQuotas() {
-	a, ok := r.requestUnrecorded(1, limitsOf(false)).(*kmsg.DescribeClientQuotasResponse)
+// removeAllQuotas removes every quota without recording that.
+func (r *run) removeAllQuotas() {
+	a, ok := r.requestUnrecorded(1, describeQuotasRequest(false)).(*kmsg.DescribeClientQuotasResponse)
 	if !ok {
 		return
 	}
 	var entries []kmsg.AlterClientQuotasRequestEntry
 	for _, e := range a.Entries {
-		var who owner
+		var who quotaEntity
 		for _, x := range e.Entity {
 			name := null
 			if x.Name != nil {
@@ -191,11 +194,11 @@ func (r *run) noQuotas() {
 		}
 		x := quotaOps(who)
 		for _, v := range e.Values {
-			x.Ops = append(x.Ops, unlimited(v.Key))
+			x.Ops = append(x.Ops, removeQuota(v.Key))
 		}
 		entries = append(entries, x)
 	}
-	r.requestUnrecorded(1, limiting(entries...))
+	r.requestUnrecorded(1, alterQuotasRequest(entries...))
 }
 
 // quotaPrecedence finds out which of several quotas holds for a client, by how long it has to wait: b/q-10 seconds after b bytes under a
@@ -205,16 +208,16 @@ func quotaPrecedence(r *run) {
 	t := r.createTopic("t", 1)
 	levels := []struct {
 		name string
-		who  func(user, client string) owner
+		who  func(user, client string) quotaEntity
 	}{
-		{"the default client id", func(_, _ string) owner { return owner{"client-id", null} }},
-		{"the client id", func(_, c string) owner { return owner{"client-id", c} }},
-		{"the default user", func(_, _ string) owner { return owner{"user", null} }},
-		{"the default user with the default client id", func(_, _ string) owner { return owner{"user", null, "client-id", null} }},
-		{"the default user with the client id", func(_, c string) owner { return owner{"user", null, "client-id", c} }},
-		{"the user", func(u, _ string) owner { return owner{"user", u} }},
-		{"the user with the default client id", func(u, _ string) owner { return owner{"user", u, "client-id", null} }},
-		{"the user with the client id", func(u, c string) owner { return owner{"user", u, "client-id", c} }},
+		{"the default client id", func(_, _ string) quotaEntity { return quotaEntity{"client-id", null} }},
+		{"the client id", func(_, c string) quotaEntity { return quotaEntity{"client-id", c} }},
+		{"the default user", func(_, _ string) quotaEntity { return quotaEntity{"user", null} }},
+		{"the default user with the default client id", func(_, _ string) quotaEntity { return quotaEntity{"user", null, "client-id", null} }},
+		{"the default user with the client id", func(_, c string) quotaEntity { return quotaEntity{"user", null, "client-id", c} }},
+		{"the user", func(u, _ string) quotaEntity { return quotaEntity{"user", u} }},
+		{"the user with the default client id", func(u, _ string) quotaEntity { return quotaEntity{"user", u, "client-id", null} }},
+		{"the user with the client id", func(u, c string) quotaEntity { return quotaEntity{"user", u, "client-id", c} }},
 	}
 	rate := func(level int) float64 { return math.Round(1000 * math.Pow(1.4, float64(level))) }
 	users := []string{"alice", "bob", "carol", "nobody", "cluster-read", "cluster-write", "cluster-create", "cluster-delete"}
@@ -223,13 +226,14 @@ func quotaPrecedence(r *run) {
 		client := fmt.Sprintf("client-%d", n)
 		var entries []kmsg.AlterClientQuotasRequestEntry
 		for i := range n + 1 {
-			entries = append(entries, quotaOps(levels[i].who(user, client), limit("producer_byte_rate", rate(i))))
+			entries = append(entries, quotaOps(levels[i].who(user, client), setQuota("producer_byte_rate", rate(i))))
 		}
-		r.requestUnrecorded(1, limiting(entries...))
-		r.takenIn(client)
+		r.requestUnrecorded(1, alterQuotasRequest(entries...))
+		r.waitForQuotaChange(client)
 		p := r.asUser(user)
 		p.client = client
-		a, ok := p.requestUnrecorded(9, produce(-1, t, 0, batchOf{values: []string{string(make([]byte, burst))}}.bytes())).(*kmsg.ProduceResponse)
+		a, ok := p.requestUnrecorded(9,
+			produce(-1, t, 0, batchSpec{values: []string{string(make([]byte, burst))}}.bytes())).(*kmsg.ProduceResponse)
 		p.close()
 		holds := "none"
 		if ok && a.ThrottleMillis > 0 {
@@ -242,23 +246,23 @@ func quotaPrecedence(r *run) {
 			}
 		}
 		r.record(Step{Name: "quotas up to " + levels[n].name, API: "Produce", Version: 9, Answer: map[string]any{"holds": holds}})
-		r.noQuotas()
+		r.removeAllQuotas()
 	}
 	r.deleteACLs()
 }
 
-// throttling records what a client over its quota is told, and whether its next request is answered after that time.
+// throttling records what a client over its quota gets as throttle time, and whether its next request is answered after that time.
 func throttling(r *run) {
 	t := r.createTopic("t", 1)
-	r.fill(t, 0, batchOf{values: []string{string(make([]byte, 30000))}})
+	r.produceBatches(t, 0, batchSpec{values: []string{string(make([]byte, 30000))}})
 	side := func(client string, key string, value float64) *run {
-		r.requestUnrecorded(1, limiting(quotaOps(owner{"client-id", client}, limit(key, value))))
-		r.takenIn(client)
+		r.requestUnrecorded(1, alterQuotasRequest(quotaOps(quotaEntity{"client-id", client}, setQuota(key, value))))
+		r.waitForQuotaChange(client)
 		s := r.secondConn()
 		s.client = client
 		return s
 	}
-	// told records how long a client is to wait, and whether the next answer on its connection came after that.
+	// recordThrottle records how long a client is to wait, and whether the next response on its connection came after that.
 	// Each client has its own quota and connection, so their throttle times may overlap.
 	var throttled sync.WaitGroup
 	defer throttled.Wait()
@@ -289,30 +293,32 @@ func throttling(r *run) {
 		})
 	}
 	written := func(resp kmsg.Response) any { return resp.(*kmsg.ProduceResponse).Topics[0].Partitions[0].ErrorCode }
-	waits := func(resp kmsg.Response) int32 { return resp.(*kmsg.ProduceResponse).ThrottleMillis }
-	batch := batchOf{values: []string{string(make([]byte, 26000))}}.bytes()
-	recordThrottle("produces 26 kB at 2 kB a second", side("p1", "producer_byte_rate", 2000), 9, produce(-1, t, 0, batch), waits, written)
-	recordThrottle("produces 26 kB at 100 kB a second", side("p2", "producer_byte_rate", 100000), 9, produce(-1, t, 0, batch), waits, written)
+	produceThrottle := func(resp kmsg.Response) int32 { return resp.(*kmsg.ProduceResponse).ThrottleMillis }
+	batch := batchSpec{values: []string{string(make([]byte, 26000))}}.bytes()
+	recordThrottle("produces 26 kB at 2 kB a second", side("p1", "producer_byte_rate", 2000), 9, produce(-1, t, 0, batch), produceThrottle,
+		written)
+	recordThrottle("produces 26 kB at 100 kB a second", side("p2", "producer_byte_rate", 100000), 9, produce(-1, t, 0, batch),
+		produceThrottle, written)
 	fetched := func(resp kmsg.Response) any {
 		return len(resp.(*kmsg.FetchResponse).Topics) > 0 && len(resp.(*kmsg.FetchResponse).Topics[0].Partitions[0].RecordBatches) > 0
 	}
-	fwaits := func(resp kmsg.Response) int32 { return resp.(*kmsg.FetchResponse).ThrottleMillis }
+	fetchThrottle := func(resp kmsg.Response) int32 { return resp.(*kmsg.FetchResponse).ThrottleMillis }
 	f := side("f1", "consumer_byte_rate", 2300)
-	recordThrottle("fetches 30 kB at 2.3 kB a second", f, 11, fetch(t, 0), fwaits, fetched)
+	recordThrottle("fetches 30 kB at 2.3 kB a second", f, 11, fetch(t, 0), fetchThrottle, fetched)
 	q := side("r1", "request_percentage", 0.00001)
 	q.requestUnrecorded(4, metadataOf())
 	q.close()
 	recordThrottle("asks for brokers under a quota of time", q, 4, metadataOf(),
 		func(resp kmsg.Response) int32 { return resp.(*kmsg.MetadataResponse).ThrottleMillis },
 		func(resp kmsg.Response) any { return len(resp.(*kmsg.MetadataResponse).Brokers) })
-	made := func(resp kmsg.Response) any {
+	createResult := func(resp kmsg.Response) any {
 		n := map[string]int{}
 		for _, x := range resp.(*kmsg.CreateTopicsResponse).Topics {
 			n[fmt.Sprint("error ", x.ErrorCode)]++
 		}
 		return n
 	}
-	cwaits := func(resp kmsg.Response) int32 { return resp.(*kmsg.CreateTopicsResponse).ThrottleMillis }
+	createThrottle := func(resp kmsg.Response) int32 { return resp.(*kmsg.CreateTopicsResponse).ThrottleMillis }
 	topics := func(suffix string, n int, partitions int32) *kmsg.CreateTopicsRequest {
 		req := createTopics()
 		for i := range n {
@@ -321,17 +327,17 @@ func throttling(r *run) {
 		return req
 	}
 	c := side("c1", "controller_mutation_rate", 1)
-	recordThrottle("creates a topic of 15 partitions at one a second", c, 7, topics("a", 1, 15), cwaits, made)
+	recordThrottle("creates a topic of 15 partitions at one a second", c, 7, topics("a", 1, 15), createThrottle, createResult)
 	d := side("c2", "controller_mutation_rate", 1)
 	d.requestUnrecorded(7, topics("b", 1, 17))
 	d.close()
-	recordThrottle("creates another while over the quota, v7", d, 7, topics("c", 1, 1), cwaits, made)
+	recordThrottle("creates another while over the quota, v7", d, 7, topics("c", 1, 1), createThrottle, createResult)
 	e := side("c3", "controller_mutation_rate", 1)
 	e.requestUnrecorded(5, topics("d", 1, 17))
 	e.close()
-	recordThrottle("creates another while over the quota, v5", e, 5, topics("e", 1, 1), cwaits, made)
+	recordThrottle("creates another while over the quota, v5", e, 5, topics("e", 1, 1), createThrottle, createResult)
 	throttled.Wait()
-	r.noQuotas()
+	r.removeAllQuotas()
 }
 
 // seconds puts a wait between two powers of two, because the exact time depends on the moment.

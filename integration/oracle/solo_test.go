@@ -68,7 +68,7 @@ func serve(t *testing.T, c *apitest.Cluster, listeners ...transport.Listener) *t
 	})
 	fail(err)
 	groupOptions := group.DefaultOptions()
-	groupOptions.InitialDelay = 50 * time.Millisecond // no answer depends on it
+	groupOptions.InitialDelay = 50 * time.Millisecond // no response depends on it
 	groupOptions.ConsumerHeartbeat = 5 * time.Second  // as Kafka's
 	groups, err = coordinator.New(coordinator.Options{Log: m, Group: groupOptions, Image: c.Image})
 	fail(err)
