@@ -61,7 +61,7 @@ func TestDamagedReplicaIsRepairedFromItsLeader(t *testing.T) {
 			require.NoError(t, w.WaitAcked(ctx, 500+rng.IntN(500)))
 			e2e.StopWriter(t, w, 30*time.Second)
 			files = append(files, w.File)
-			quiet := time.Now()
+			lastWrite := time.Now()
 			c.AwaitInSync("loop")
 
 			p := rng.IntN(partitions)
@@ -76,7 +76,7 @@ func TestDamagedReplicaIsRepairedFromItsLeader(t *testing.T) {
 			by := "SIGTERM"
 			if d.killed {
 				by = "SIGKILL"
-				require.NoError(t, harness.Sleep(ctx, quietFor-time.Since(quiet)))
+				require.NoError(t, harness.Sleep(ctx, quietFor-time.Since(lastWrite)))
 				require.NoError(t, c.Kill(down...))
 			} else {
 				e2e.StopNodes(t, down...)

@@ -42,7 +42,8 @@ func TestRebootedHostReportsWhatItLost(t *testing.T) {
 				flush = fmt.Sprintf("%dms", 300+rng.IntN(1500))
 			}
 			r.run(t, rng, flush)
-			table.Add(round, nodes, flush, unsynced, r.cut, r.undone, r.took, fmt.Sprint(r.from), r.v.Acknowledged, r.v.Lost, r.v.Verdict)
+			table.Add(round, nodes, flush, unsynced, r.filesCut, r.changesUndone, r.leaderless, fmt.Sprint(r.electedEnds),
+				r.verified.Acknowledged, r.verified.Lost, r.verified.Verdict)
 			require.NoError(t, r.c.Close())
 		}
 	}
@@ -56,10 +57,10 @@ type reboot struct {
 	mode       vfs.CrashMode
 	seed       uint64
 
-	cut, undone int
-	took        time.Duration // from the last registration to the last partition's leader
-	from        map[int]int64 // ends of the elected logs, by partition
-	v           e2e.Verified
+	filesCut, changesUndone int           // by the power loss
+	leaderless              time.Duration // from the last registration to the last partition's leader
+	electedEnds             map[int]int64 // ends of the elected logs, by partition
+	verified                e2e.Verified
 }
 
 func (r *reboot) run(t *testing.T, rng *rand.Rand, flush string) {
@@ -80,8 +81,8 @@ func (r *reboot) run(t *testing.T, rng *rand.Rand, flush string) {
 	for _, n := range c.Nodes {
 		d, err := n.LosePower(r.mode, r.seed)
 		require.NoError(t, err)
-		r.cut += len(d.Cut)
-		r.undone += len(d.Undone)
+		r.filesCut += len(d.Cut)
+		r.changesUndone += len(d.Undone)
 	}
 	c.StartAll(60 * time.Second)
 	c.AwaitInSync("loop")
@@ -90,21 +91,22 @@ func (r *reboot) run(t *testing.T, rng *rand.Rand, flush string) {
 	e2e.StopWriter(t, after, 30*time.Second)
 
 	lines := c.LogsSince(mark)
-	r.read(t, lines)
-	require.LessOrEqual(t, r.took, leadAgainTimeout)
+	r.readElections(t, lines)
+	require.LessOrEqual(t, r.leaderless, leadAgainTimeout)
 	require.Zero(t, c.MetricSum("cordwood_replicas_quarantined"), "no replica waits for an operator")
 
-	lost := lostFrom(t, before.File, r.from)
-	r.v = c.VerifyWithin(3*time.Second, "loop", before.File, after.File)
-	require.Equal(t, lost, r.v.Lost, "gone is what the elected logs lack: %v of %d records acknowledged before", r.from, before.Acked())
-	require.Zero(t, r.v.Duplicated+r.v.Reordered, "%+v", r.v)
-	require.Equal(t, before.Acked()+after.Acked(), r.v.Acknowledged)
+	lost := lostFrom(t, before.File, r.electedEnds)
+	r.verified = c.VerifyWithin(3*time.Second, "loop", before.File, after.File)
+	require.Equal(t, lost, r.verified.Lost, "gone is what the elected logs lack: %v of %d records acknowledged before",
+		r.electedEnds, before.Acked())
+	require.Zero(t, r.verified.Duplicated+r.verified.Reordered, "%+v", r.verified)
+	require.Equal(t, before.Acked()+after.Acked(), r.verified.Acknowledged)
 }
 
-// read finds in the logs when each partition had a leader again, and what the loss events named.
-func (r *reboot) read(t *testing.T, lines []e2e.LogLine) {
+// readElections finds in the logs when each partition had a leader again, and what the loss events named.
+func (r *reboot) readElections(t *testing.T, lines []e2e.LogLine) {
 	t.Helper()
-	r.from = map[int]int64{}
+	r.electedEnds = map[int]int64{}
 	registered := map[int]time.Time{}
 	led := map[int]time.Time{}
 	for _, l := range lines {
@@ -112,9 +114,9 @@ func (r *reboot) read(t *testing.T, lines []e2e.LogLine) {
 		case l.Kind == "BrokerRegistered":
 			registered[l.Broker] = l.Time
 		case l.Kind == "DataLossPossible":
-			_, twice := r.from[l.Partition]
+			_, twice := r.electedEnds[l.Partition]
 			require.False(t, twice, "two loss events of partition %d", l.Partition)
-			r.from[l.Partition] = electedLogEnd(t, l)
+			r.electedEnds[l.Partition] = electedLogEnd(t, l)
 		case l.Msg == logmsg.Leading && l.Topic == "loop":
 			if _, ok := led[l.Partition]; !ok {
 				led[l.Partition] = l.Time
@@ -130,7 +132,7 @@ func (r *reboot) read(t *testing.T, lines []e2e.LogLine) {
 		}
 	}
 	for _, at := range led {
-		r.took = max(r.took, at.Sub(last))
+		r.leaderless = max(r.leaderless, at.Sub(last))
 	}
 }
 
