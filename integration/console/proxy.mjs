@@ -16,9 +16,10 @@ export async function startProxy(upstream) {
 		}
 		const path = req.url.slice(prefix.length);
 		if (stubs.has(path)) return res.end(JSON.stringify(stubs.get(path)));
-		const forwarded = request(upstream + path, { method: req.method, headers: req.headers }, (response) =>
-			pipeline(response, res.writeHead(response.statusCode, response.headers), () => {}),
-		);
+		const forwarded = request(upstream + path, { method: req.method, headers: req.headers }, (response) => {
+			if (res.destroyed) return response.destroy(); // the browser has left the page
+			pipeline(response, res.writeHead(response.statusCode, response.headers), () => {});
+		});
 		req.pipe(forwarded).on('error', () => res.destroy());
 	});
 	await once(server.listen(0, '127.0.0.1'), 'listening');
