@@ -97,6 +97,7 @@ await_one() {
   local name
   read -r -u "$pipe" name
   wait "${running[$name]}" || true
+  kill -- "-${running[$name]}" 2>/dev/null || true # nodes that a crashed suite has left would slow down the others
   unset "running[$name]"
   printf '%3d min  %-22s%s\n' $((SECONDS / 60)) "$name" "$(cat "$results/$name")" >&2
 }
