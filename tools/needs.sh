@@ -4,7 +4,12 @@ source tools/docker.sh
 export DEBIAN_FRONTEND=noninteractive
 programs=$PWD/.cache/programs
 
-provide() { has "$1" || { install "$1" && has "$1"; }; } # need
+provide() { # need
+  has "$1" && return
+  install "$1" || return
+  hash -r # the shell remembers where it has found an older version
+  has "$1"
+}
 
 has() { # need
   case $1 in
