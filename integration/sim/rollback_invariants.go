@@ -45,7 +45,8 @@ type ledger struct {
 	elections, lostElections []unsafeElection
 }
 
-// unsafeElection is the leader epoch that such an election has begun, and the first offset that it may have lost.
+// unsafeElection is the leader epoch that such an election has begun, and the first offset that it has lost. Until its winner leads,
+// that is the reported offset.
 type unsafeElection struct {
 	epoch int32
 	from  int64
@@ -71,7 +72,8 @@ func (l *ledger) fork(copies *diskCopies) {
 func (n *node) lostHistoryKnownBelow() int64 {
 	below := int64(math.MaxInt64)
 	for _, e := range n.w.rollbacks.lostElections {
-		if e.epoch > n.lossAtFork {
+		erasedByRollback := e.epoch > n.w.rollbacks.lossEpoch
+		if erasedByRollback && e.epoch > n.lossAtFork {
 			below = min(below, e.from)
 		}
 	}
@@ -238,6 +240,11 @@ func (w *World) checkNewLeader(n *node) {
 	}
 	if r.reportedFrom != noLossReported {
 		maps.DeleteFunc(r.committed, func(offset int64, _ diskRecord) bool { return offset >= first })
+	}
+	for i, e := range r.elections {
+		if e.epoch > r.checkedEpoch {
+			r.elections[i].from = max(e.from, min(first, n.replica().Log().EndOffset()))
+		}
 	}
 	w.compareUploaded(n)
 	r.reportedFrom, r.lostKnownBelow, r.checkedEpoch = noLossReported, 0, epoch

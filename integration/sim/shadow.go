@@ -36,6 +36,7 @@ type shadow struct {
 	acked             map[int64]int
 	written           map[epochOffset]int // record id by the epoch and offset at which its leader wrote it; an epoch has one leader
 	unsafeElections   int                 // how many there were
+	electedEnd        int64               // the log end of the winner of the last one
 	leaders           map[int32]int32     // leader by leader epoch
 	longest           []entry             // the longest committed log that an unsafe election has found
 	givenUpBelowEpoch int32               // an operator gave up what leaders of older epochs still commit; 0: nothing
@@ -153,8 +154,8 @@ func (w *World) checkHighWatermarks() {
 			continue
 		}
 		if p.Leader() != nil && w.shadow.unsafeElections > 0 && p.Record().LeaderEpoch >= w.partitionState().LossEpoch {
-			// An earlier DeleteRecords can remove records of the chosen replica before it has committed them.
-			for off := int64(len(w.shadow.committed)); off < start; off++ {
+			// An earlier DeleteRecords can remove records of the chosen replica before it has committed them, but none that came later.
+			for off := int64(len(w.shadow.committed)); off < min(start, w.shadow.electedEnd); off++ {
 				w.shadow.committed = append(w.shadow.committed, w.entryAt(l, off))
 			}
 			// A second unsafe election can choose a replica that still has what the first gave up. It commits those records again.
@@ -383,6 +384,7 @@ func (w *World) applyUnsafeElection(event *metadata.Event) {
 	}
 	l := p.Log()
 	start, end := l.StartOffset(), l.EndOffset()
+	w.shadow.electedEnd = end
 	keep := min(int64(len(w.shadow.committed)), end)
 	for off := start; off < keep; off++ {
 		if w.entryAt(l, off) != w.shadow.committed[off] {

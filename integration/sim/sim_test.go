@@ -26,9 +26,6 @@ func profiles(t *testing.T) []Profile {
 	all := append(Profiles(), Profile{Name: "swarm"})
 	if *profileFlag == "" { // transactions, follower reads, tiering and rollbacks add no faults that would expose a mutant of replication
 		return slices.DeleteFunc(all, func(p Profile) bool {
-			if p.rollbacks && *forFlag > 0 { // new seeds can still reach the limits of docs/reference/recovery.md, so it runs only by name
-				return true
-			}
 			return (p.transactions || p.followerReads || p.tiered || p.rollbacks) && os.Getenv(mutantVariable) != ""
 		})
 	}
