@@ -105,13 +105,19 @@ func (w *World) committedView(start, end int64) (v consumerView, stable int64) {
 
 // lastCommitted returns the offsets of the last committed record from start to end that is not aborted, and of the marker of its
 // transaction. Each is -1 if there is none. All transactions with a record below end must be decided.
-func (w *World) lastCommitted(start, end int64) (last, marker int64) {
-	committed := w.shadow.committed
-	for last = end - 1; last >= start; last-- {
+func (w *World) lastCommitted(l *logstore.Log, end int64) (last, marker int64) {
+	committed, stored := w.shadow.committed, map[int64]bool{}
+	if w.shadow.partial {
+		if err := w.scan(l, end, func(x txnAwareRecord) { stored[x.offset] = true }); err != nil {
+			w.fail("cannot read a log: %v", err)
+		}
+	}
+	for last = end - 1; last >= l.StartOffset(); last-- {
 		recordID := committed[last].recordID
 		t := w.txns.of(recordID)
 		switch {
 		case recordID < 0:
+		case w.shadow.partial && !stored[last]: // it was removed for a newer value, which the unsafe election has lost
 		case t == nil:
 			return last, -1
 		case t.commit:
@@ -250,7 +256,7 @@ func (w *World) checkValues(n *node) {
 	if w.Profile.maxLag || !exact {
 		return
 	}
-	last, marker := w.lastCommitted(start, stable)
+	last, marker := w.lastCommitted(l, stable)
 	if last >= 0 && !present[last] || marker >= 0 && marker < hw && !present[marker] {
 		w.fail("node %d lacks the last record below %d, at offset %d, or its transaction marker at %d", n.id, stable, last, marker)
 	}
@@ -461,7 +467,7 @@ func (w *World) compactHealed(dead []int32) {
 	for _, id := range w.partitionState().Replicas {
 		last, marker := int64(-1), int64(-1)
 		if l := w.log(id); !w.Profile.maxLag {
-			last, marker = w.lastCommitted(l.StartOffset(), min(l.Compacted().Cleaned, int64(len(w.shadow.committed))))
+			last, marker = w.lastCommitted(l, min(l.Compacted().Cleaned, int64(len(w.shadow.committed))))
 		}
 		if tombstones, markers := w.node(id).countTombstonesAndMarkers(safe, last, marker); tombstones+markers > 0 {
 			w.fail("node %d keeps %d tombstones and %d markers below %d forever", id, tombstones, markers, safe)
