@@ -46,12 +46,29 @@ func (f *Found) MarkForked(fork record.Fork) error {
 	if earlier := f.readFork(); earlier != nil {
 		fork.CommonEpoch = min(fork.CommonEpoch, earlier.CommonEpoch)
 		fork.HighWatermark = max(fork.HighWatermark, earlier.HighWatermark)
+		fork.LossEpoch = max(fork.LossEpoch, earlier.LossEpoch)
 		fork.Contradicted = earlier.Contradicted
 	}
 	if err := writeFork(f.dir.fs, f.path, fork, max(f.end, f.state.start)); err != nil {
 		return err
 	}
 	f.forked = true
+	return f.lowerAppliedLoss(max(fork.CommonEpoch, 0))
+}
+
+// lowerAppliedLoss forgets the unsafe elections after an epoch. The cluster counts its leader epochs from the fork again, so the loss epoch
+// of a lost history would make the replica ignore every unsafe election up to that epoch.
+func (f *Found) lowerAppliedLoss(epoch int32) error {
+	if f.state.lossEpoch <= epoch {
+		return nil
+	}
+	lowered := f.state
+	lowered.lossEpoch = epoch
+	const durably = true
+	if err := replaceFile(f.dir.fs, path.Join(f.path, stateFile), encodeState(lowered), durably); err != nil {
+		return err
+	}
+	f.state = lowered
 	return nil
 }
 

@@ -34,6 +34,25 @@ func TestForkSurvivesPowerLossUntilItEnds(t *testing.T) {
 	require.Nil(t, restart().Fork())
 }
 
+func TestForkForgetsTheUnsafeElectionsOfTheLostHistory(t *testing.T) {
+	for _, c := range []struct{ commonEpoch, want int32 }{{record.NoEpoch, 0}, {2, 2}, {9, 7}} {
+		d := newTestDir(t)
+		require.NoError(t, d.create(0, testConfig()).SetLoss(7, 0))
+		for range 2 { // a crash makes the next start repeat it
+			require.NoError(t, d.Close())
+			d.open()
+			in, err := d.Inspect(t.Context(), 1, nil)
+			require.NoError(t, err)
+			found := in.Logs[0]
+			require.NoError(t, found.MarkForked(record.Fork{CommonEpoch: c.commonEpoch, LossEpoch: found.AppliedLoss()}))
+
+			l := d.reopen(vfs.CrashLose, 0, LossyMedia, testConfig())[0]
+			require.Equal(t, c.want, l.AppliedLoss())
+			require.Equal(t, &record.Fork{CommonEpoch: c.commonEpoch, LossEpoch: 7}, l.Fork())
+		}
+	}
+}
+
 func TestForkEndsIfAnEarlierReleaseHasAppended(t *testing.T) {
 	d := newTestDir(t)
 	l := d.create(0, testConfig())

@@ -33,17 +33,18 @@
 // # Why it is right
 //
 // Replicas that count as matching have equal bytes. Replication takes equal offsets and leader epochs for equal records, which holds
-// within one history, because an epoch has one leader. Nodes of two histories never talk raft (History.ForkedFrom), so a log crosses
-// over only through a rejoin, which gives it a fork first. A forked follower compares only its common epochs, and acknowledges nothing
-// until the rest is gone (partition.JudgeForked). If a forked log is elected instead, the election marks the later epochs as disputed,
-// which gives the other logs a fork (partition.ForkAfterElection).
+// within one history, because an epoch has one leader. Nodes of two histories never talk raft (History.ForkedFrom), so a log crosses over
+// only through a rejoin, which gives it a fork first. A forked follower compares only its common epochs, and acknowledges nothing until
+// the rest is gone (partition.JudgeForked). If a forked log is elected instead, the election marks the later epochs as disputed, which
+// gives the other logs a fork (partition.ForkAfterElection). A rejoining log forgets the unsafe elections of the lost history, or it
+// would take the cluster's next ones for applied.
 //
 // A committed record of a lost history stays on a disk that has it. Every removal asks Discard. Retention and compaction skip a held log,
 // and whatever else leaves it is copied to a stray directory first. `cordwood cluster recover` needs no fork: it skips leader epochs, so
 // all logs stay comparable, and the gap shows which of them are older than the recovery.
 //
-// A reported first lost offset is never too high. A quarantine reports where the logs part. An unsafe election with a forked log
-// reports no more than both histories are known to share (metadata.ElectionFork).
+// A reported first lost offset is not too high for any log that takes part. A quarantine reports where the logs part. An unsafe election
+// with a forked log reports no more than both histories are known to share (metadata.ElectionFork).
 //
 // The argument needs the rollback to be detected, and the lost side to return. docs/reference/recovery.md lists what escapes it.
 //

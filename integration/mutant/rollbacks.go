@@ -29,6 +29,9 @@ var Rollbacks = []Mutant{
 	{"forkSupplies", "a forked log supplies disputed records for a repair", []Edit{
 		{replica, `if p == nil || p.disputes(q.Epoch) {`, `if p == nil {`},
 	}},
+	{"forkKeepsLossEpoch", "a log of the lost history ignores unsafe elections up to the epoch of its last one", []Edit{
+		{logstore, `if f.state.lossEpoch <= epoch {`, `if true {`},
+	}},
 	{"adoptReusesEpochs", "adopted metadata hands out the leader epochs of the lost history again", []Edit{
 		{metadata, `s.skipLeaderEpochs()`, ``},
 	}},

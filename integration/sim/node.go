@@ -48,15 +48,16 @@ type node struct {
 	diskCopy *vfs.Mem // a copy of the disk
 
 	// These belong to schedules of rollbacks.
-	stale           *staleDisk   // nil once the node has started with its present disk
-	mustKeepRecords []diskRecord // committed records that it must not discard; see checkNothingDiscarded
-	undetected      bool         // it has returned with records of the lost history, but without a fork
-	wasHeld         bool
-	lastFlushed     int64                // the flushed offset when its log was last open
-	mayBeTorn       bool                 // it has lost power since; recovery drops the intact batches behind a torn one
-	lossAtFork      int32                // the loss epoch that its log had applied when the metadata went back
-	cachedRecords   map[int64]diskRecord // see storedRecords
-	cachedAt        logState
+	stale            *staleDisk   // nil once the node has started with its present disk
+	mustKeepRecords  []diskRecord // committed records that it must not discard; see checkNothingDiscarded
+	undetected       bool         // it has returned with records of the lost history, but without a fork
+	wasHeld          bool
+	rejoinedWithFork bool
+	lastFlushed      int64                // the flushed offset when its log was last open
+	mayBeTorn        bool                 // it has lost power since; recovery drops the intact batches behind a torn one
+	lossAtFork       int32                // the loss epoch that its log had applied when the metadata went back
+	cachedRecords    map[int64]diskRecord // see storedRecords
+	cachedAt         logState
 	// checkLedger has seen the replica in this state.
 	checkedAt     logState
 	checkedRecord *metadata.Partition

@@ -352,6 +352,7 @@ func (n *node) markForked(found logstore.Inspection, forked []rejoin.Report) {
 		common = nil
 	}
 	w.count("rejoined with a fork")
+	n.rejoinedWithFork = true
 	for _, f := range found.Logs {
 		fork := rejoin.ForkOf(common, f.ID, f.CheckpointedHighWatermark(), f.AppliedLoss())
 		w.note("node %d has a fork: %+v, log %d to %d", n.id, fork, f.Start(), f.End())

@@ -20,6 +20,7 @@ import (
 //     or has reported missing records. Such a log is evidence only for the offsets that no later unsafe election of the lost history has
 //     replaced: the rollback has erased every trace of that election.
 //   - F4: restored metadata that was adopted reuses no leader epoch.
+//   - F5: a log that has rejoined does not take a future unsafe election for one that it has applied.
 
 // diskRecord is a record as it is stored.
 type diskRecord struct {
@@ -163,6 +164,9 @@ func (w *World) checkLedger() {
 		n.lastFlushed, n.mayBeTorn = p.Log().FlushedOffset(), false
 		if !r.forked {
 			n.lossAtFork = p.Log().AppliedLoss()
+		}
+		if applied := p.Log().AppliedLoss(); n.rejoinedWithFork && applied > w.partitionState().LeaderEpoch {
+			w.fail("F5: node %d would ignore the unsafe elections up to epoch %d", n.id, applied)
 		}
 		held := p.Log().Held()
 		if held && !n.wasHeld {

@@ -201,6 +201,7 @@ var corpus = []struct {
 	{rollbacksName, 104064, "an unsafe election of the lost history had replaced records that a later one reported as common"},
 	{rollbacksName, 109352, "a quarantined replica reported its own log start as the offset where the logs part"},
 	{rollbacksName, 212415, "a follower restarted forever at a remote end without an epoch, which its leader knew"},
+	{rollbacksName, 305669, "a log kept the loss epoch of the lost history, and ignored the election of another history"},
 	{rollbacksName, 2562, "a log with an unknown fork led with other records than the cluster had uploaded in the same epoch"},
 }
 
