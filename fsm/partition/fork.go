@@ -94,7 +94,11 @@ func JudgeForked(fork *record.Fork, rec *metadata.Partition, req FollowerRequest
 		to = min(to, sharedEnd(a.At, f))
 	}
 	lossReported := rec.LossEpoch > fork.LossEpoch
+	// Compaction has removed records in favor of later ones that the log has not copied yet. The cluster may never have had those.
+	lacksValues := end < f.Compacted().Whole
 	switch {
+	case to >= end && lacksValues && d.Action == ActAppend:
+		return Decision{Action: ActReset, To: 0, ToEpoch: record.NoEpoch, Unsafe: true}
 	case to >= end: // a reset may still empty the log
 		d.Unsafe = d.Action == ActReset
 		return d

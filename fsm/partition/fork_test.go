@@ -42,6 +42,24 @@ func TestFollowerTrustsNoEpochFromAfterAFork(t *testing.T) {
 	}
 }
 
+// compactedLog is a log that is complete only once it has reached an offset.
+type compactedLog struct {
+	*memLog
+	completeAt int64
+}
+
+func (l compactedLog) Compacted() record.Compacted { return record.Compacted{Whole: l.completeAt} }
+
+func TestForkedLogThatAwaitsNewerValuesStartsOver(t *testing.T) {
+	rec := record3(1)
+	judge := func(completeAt int64) Decision {
+		request, response := FollowerRequest{LeaderEpoch: rec.LeaderEpoch, Base: 3}, FollowerResponse{LeaderEpoch: rec.LeaderEpoch}
+		return JudgeForked(&record.Fork{CommonEpoch: 2}, rec, request, response, compactedLog{newMemLog(1, 2, 2), completeAt})
+	}
+	require.Equal(t, Decision{Action: ActAppend}, judge(3))
+	require.Equal(t, Decision{Action: ActReset, ToEpoch: record.NoEpoch, Unsafe: true}, judge(4))
+}
+
 func TestPlaceholderDecidesNothingAboutAFork(t *testing.T) {
 	follower, rec := newMemLog(1, 2, 3), record3(1)
 	placeholder := FollowerResponse{LeaderEpoch: rec.LeaderEpoch, HighWatermark: -1}

@@ -69,8 +69,8 @@ var Rollbacks = []Mutant{
 	}},
 }
 
-// RollbacksInUnitTests is Cordwood with one rule about lost histories dropped that the simulation does not reach. The unit tests of the
-// edited package find each (make rollback-mutants).
+// RollbacksInUnitTests is Cordwood with one rule about lost histories dropped that random schedules reach rarely or never. The unit
+// tests of the edited package find each (make rollback-mutants).
 var RollbacksInUnitTests = []Mutant{
 	{"forkSameTerm", "a node does not compare histories with a second leader of the same term", []Edit{
 		{"cluster/controller", `return leader == c.id && term == c.term`, `return term == c.term`},
@@ -80,6 +80,9 @@ var RollbacksInUnitTests = []Mutant{
 	}},
 	{"forkTailUnmarked", "an elected log of the lost history commits its tail without an epoch marker", []Edit{
 		{partition, `NeedsMarker(rec, f) || fork != nil && hasTail(rec, f)`, `NeedsMarker(rec, f)`},
+	}},
+	{"forkLacksValues", "a forked log matches although the lost history has compacted it in favor of later records", []Edit{
+		{partition, `lacksValues := end < f.Compacted().Whole`, `lacksValues := false`},
 	}},
 	{"forkShareDisputed", "a share group takes a disputed epoch for proof of a common prefix", []Edit{
 		{"fsm/share", `CommonPrefix(WithoutDisputed(log.EpochEnd, leader.Disputed, stored), stored)`, `CommonPrefix(log.EpochEnd, stored)`},
