@@ -32,10 +32,11 @@ type diskRecord struct {
 
 // ledger is what the checks remember.
 type ledger struct {
-	committed     map[int64]diskRecord // in the present history, by offset
-	lostCommitted map[int64]diskRecord
-	everCommitted map[diskRecord]bool // also those that were deleted since
-	led           map[diskRecord]bool // a leader of the present history had them
+	committed               map[int64]diskRecord // in the present history, by offset
+	lostCommitted           map[int64]diskRecord
+	everCommitted           map[diskRecord]bool // also those that were deleted since
+	everCommittedBeforeFork map[diskRecord]bool
+	led                     map[diskRecord]bool // a leader of the present history had them
 
 	// reportedFrom is the lowest offset that unsafe elections have reported since the last leader was checked, or noLossReported.
 	reportedFrom int64
@@ -62,10 +63,10 @@ func newLedger() ledger {
 
 // fork returns to the records that were committed when the disks were copied.
 func (l *ledger) fork(copies *diskCopies) {
-	lost, elections := l.committed, l.elections
+	lost := *l
 	*l = newLedger()
-	l.lostElections = elections
-	l.committed, l.lostCommitted = maps.Clone(copies.committed), lost
+	l.lostElections, l.lostCommitted, l.everCommittedBeforeFork = lost.elections, lost.committed, lost.everCommitted
+	l.committed = maps.Clone(copies.committed)
 	l.led, l.reportedFrom = maps.Clone(copies.everCommitted), copies.reportedFrom
 }
 
@@ -199,7 +200,9 @@ func (w *World) noteLeader(n *node) {
 		}
 		r.led[f] = true
 		// A node that returns without a fork may lead with records of the lost history, while the others still count as complete.
-		undetected := r.lostCommitted[offset] == f && w.partitionState().LossEpoch == r.lossEpoch
+		// It may even have records that the lost history has deleted since.
+		deletedBeforeFork := n.undetected && r.everCommittedBeforeFork[f]
+		undetected := (r.lostCommitted[offset] == f || deletedBeforeFork) && w.partitionState().LossEpoch == r.lossEpoch
 		if !counts || undetected || offset >= l.HighWatermark() {
 			continue
 		}
