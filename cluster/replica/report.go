@@ -64,7 +64,7 @@ func (p *Partition) reportNow() (r metadata.ReplicaReportItem, ok bool) {
 		// An unsafe election of the lost history may have chosen a log with other records in the common epochs.
 		electedUnsafely := fork.LossEpoch > fork.CommonEpoch
 		if end := partition.CommonEnd(fork, p.log); end >= p.log.StartOffset() && !electedUnsafely {
-			r.CommonEnd = end
+			r.CommonEnd, r.CommonEndEpoch = end, new(partition.EpochBefore(end, p.log))
 		}
 	}
 	return p.withoutContradicted(r), true

@@ -15,7 +15,8 @@ func forkedWorld(t *testing.T, level int32, replicas ...int32) *planWorld {
 	w.isr(1)
 	w.fence(1)
 	w.comeBack(1)
-	w.reportItem(1, metadata.ReplicaReportItem{LastEpoch: 5, End: 90, HW: 90, CommonEpoch: new(int32(2)), CommonEnd: 15})
+	common := new(int32(2))
+	w.reportItem(1, metadata.ReplicaReportItem{LastEpoch: 5, End: 90, HW: 90, CommonEpoch: common, CommonEnd: 15, CommonEndEpoch: common})
 	return w
 }
 
@@ -27,6 +28,7 @@ func TestElectionOfAForkedLogNamesWhatBothHistoriesHave(t *testing.T) {
 		"the other replica has only common records": {metadata.ReplicaReportItem{LastEpoch: 2, End: 12, HW: 10}, 10},
 		"the lost history has cut those":            {metadata.ReplicaReportItem{LastEpoch: 2, End: 30, HW: 30}, 15},
 		"it has led without writing":                {metadata.ReplicaReportItem{LastEpoch: 3, RecordEpoch: new(int32(2)), End: 12, HW: 10}, 10},
+		"it has committed an older tail":            {metadata.ReplicaReportItem{LastEpoch: 1, End: 12, HW: 12}, 0},
 		"it has records from after the fork":        {metadata.ReplicaReportItem{LastEpoch: 3, End: 20, HW: 20}, 0},
 		"it is from the lost history too":           {metadata.ReplicaReportItem{LastEpoch: 2, End: 20, HW: 20, CommonEpoch: new(int32(2))}, 0},
 	} {

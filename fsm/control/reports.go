@@ -47,27 +47,31 @@ func (r reports) voteFor(id record.PartitionID, voter, candidate metadata.Replic
 
 // electionFork returns nil unless a log of a lost history takes part in an election, and another replica may have led beside it.
 //
-// A high watermark of one history says nothing about what the other has committed since the fork. The exception is a replica of the
-// cluster's history that has no records from after the fork: that history continued at or above its high watermark. So did the lost one,
-// unless an unsafe election cut it shorter, and then its logs have fewer common records.
+// A high watermark of one history says nothing about what the other has committed since the fork. Even without a write, each may have
+// committed a different uncommitted tail from before it. The exception is a replica of the cluster's history whose last record has the same
+// leader epoch as the last common record of every forked log. One leader wrote that epoch, so the logs are equal as far as all of them have
+// it, and the cluster's history has kept what lies below that replica's high watermark.
 func (r reports) electionFork(p *metadata.Partition, winner int32, current []metadata.ReplicaReport) *metadata.ElectionFork {
 	items := r[p.ID].items
-	var commonEpochs []int32
+	var forked []metadata.ReplicaReportItem
 	var commonEnds []int64
 	for _, report := range current {
 		if item := items[report.Broker.ID]; item.CommonEpoch != nil {
-			commonEpochs = append(commonEpochs, *item.CommonEpoch)
+			forked = append(forked, item)
 			commonEnds = append(commonEnds, item.CommonEnd)
 		}
 	}
-	if len(commonEpochs) == 0 || len(p.Replicas) == 1 {
+	if len(forked) == 0 || len(p.Replicas) == 1 {
 		return nil
 	}
 	fork := &metadata.ElectionFork{WinnerCommonEpoch: items[winner].CommonEpoch}
 	for _, report := range current {
 		item := items[report.Broker.ID]
 		recordEpoch := *cmp.Or(item.RecordEpoch, &item.LastEpoch)
-		if item.CommonEpoch == nil && recordEpoch <= slices.Min(commonEpochs) {
+		endsElsewhere := func(log metadata.ReplicaReportItem) bool {
+			return log.CommonEndEpoch == nil || *log.CommonEndEpoch != recordEpoch
+		}
+		if item.CommonEpoch == nil && !slices.ContainsFunc(forked, endsElsewhere) {
 			fork.KnownCommonBelow = max(fork.KnownCommonBelow, item.HW)
 		}
 	}

@@ -43,6 +43,8 @@ type ReplicaReportItem struct {
 	CommonEpoch *int32 `json:"commonEpoch,omitempty"`
 	// CommonEnd, with CommonEpoch, is where the log's records up to that epoch end; 0 if it has none left.
 	CommonEnd int64 `json:"commonEnd,omitempty"`
+	// CommonEndEpoch is the leader epoch of the record before CommonEnd. Earlier releases leave it out.
+	CommonEndEpoch *int32 `json:"commonEndEpoch,omitempty"`
 }
 
 // beginElection deposes the leader. Followers report only after entering the new epoch, so the old leader cannot commit past their

@@ -56,10 +56,11 @@ var Rollbacks = []Mutant{
 
 	// Reported offsets.
 	{"forkLoserUnreported", "the reported loss ignores a forked log that does not win", []Edit{
-		{control, `len(commonEpochs) == 0 || len(p.Replicas) == 1`, `items[winner].CommonEpoch == nil || len(p.Replicas) == 1`},
+		{control, `len(forked) == 0 || len(p.Replicas) == 1`, `items[winner].CommonEpoch == nil || len(p.Replicas) == 1`},
 	}},
 	{"forkCommonEndIgnored", "the reported loss ignores that an unsafe election has cut the lost history", []Edit{
 		{control, `min(fork.KnownCommonBelow, slices.Min(commonEnds))`, `max(fork.KnownCommonBelow, 0*slices.Min(commonEnds))`},
+		{replica, `electedUnsafely := fork.LossEpoch > fork.CommonEpoch`, `electedUnsafely := false`},
 	}},
 	{"lossIgnoresMissing", "the reported loss ignores records that were missing already", []Edit{
 		{metadata, `first = min(first, m.From)`, `_ = m`},
@@ -83,6 +84,9 @@ var RollbacksInUnitTests = []Mutant{
 	}},
 	{"forkLacksValues", "a forked log matches although the lost history has compacted it in favor of later records", []Edit{
 		{partition, `lacksValues := end < f.Compacted().Whole`, `lacksValues := false`},
+	}},
+	{"forkOtherTail", "the reported loss ignores that each history can commit another tail from before the fork", []Edit{
+		{control, `*log.CommonEndEpoch != recordEpoch`, `*log.CommonEndEpoch < recordEpoch`},
 	}},
 	{"forkShareDisputed", "a share group takes a disputed epoch for proof of a common prefix", []Edit{
 		{"fsm/share", `CommonPrefix(WithoutDisputed(log.EpochEnd, leader.Disputed, stored), stored)`, `CommonPrefix(log.EpochEnd, stored)`},

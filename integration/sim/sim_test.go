@@ -203,6 +203,7 @@ var corpus = []struct {
 	{rollbacksName, 212415, "a follower restarted forever at a remote end without an epoch, which its leader knew"},
 	{rollbacksName, 305669, "a log kept the loss epoch of the lost history, and ignored the election of another history"},
 	{rollbacksName, 344669, "a log matched the leader's, although compaction in the lost history had removed records that the leader has"},
+	{rollbacksName, 1902, "each history had committed another tail from before the fork, which the reported loss left out"},
 	{rollbacksName, 2562, "a log with an unknown fork led with other records than the cluster had uploaded in the same epoch"},
 }
 
