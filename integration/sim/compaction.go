@@ -282,7 +282,7 @@ func (w *World) compact(n *node) {
 		}
 		return nil
 	})
-	if l == nil || !n.up() || n.brokerEpoch != brokerEpoch {
+	if l == nil || n.replica() == nil || n.brokerEpoch != brokerEpoch {
 		return
 	}
 	if why := l.Uncleanable(); strings.Contains(why, syscall.ENOSPC.Error()) || strings.Contains(why, record.ErrDirFull.Error()) {

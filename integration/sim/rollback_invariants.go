@@ -287,6 +287,9 @@ func (w *World) noteUnsafeElection(e *metadata.Event, before *metadata.Partition
 		r.lostKnownBelow = max(r.lostKnownBelow, w.node(m.Replica).lostHistoryKnownBelow())
 	}
 	for _, report := range e.Unsafe.Reports {
+		if r.forked && report.Broker == e.Unsafe.Leader && report.Partial {
+			w.shadow.partial = true
+		}
 		if p := w.node(report.Broker.ID).replica(); p != nil && p.Log().Held() {
 			r.lostKnownBelow = max(r.lostKnownBelow, w.node(report.Broker.ID).lostHistoryKnownBelow())
 			if report.Broker == e.Unsafe.Leader {
@@ -335,9 +338,10 @@ func (w *World) compareForked() {
 		if l.Held() {
 			w.fail("F1: node %d is in sync, and its log is still held", id)
 		}
-		// A replica that began behind the first record of an open transaction does not know of it.
+		// A replica that began behind the first record of an open transaction does not know of it. Nor does an elected log from which
+		// compaction had removed those records; that election has reported a loss from offset 0.
 		knownToBoth := min(l.LastStableOffset(), want.LastStableOffset()) > max(l.StartOffset(), want.StartOffset())
-		if knownToBoth && l.LastStableOffset() != want.LastStableOffset() {
+		if knownToBoth && !w.shadow.partial && l.LastStableOffset() != want.LastStableOffset() {
 			w.fail("F1: node %d has the last stable offset %d, its leader %d", id, l.LastStableOffset(), want.LastStableOffset())
 		}
 	}

@@ -1,6 +1,7 @@
 package sim
 
 import (
+	"fmt"
 	"math/rand/v2"
 )
 
@@ -30,7 +31,7 @@ func Run(seed uint64, p Profile, counts map[string]int) (r Result) {
 		if e := recover(); e != nil {
 			f, ok := e.(Fault)
 			if !ok {
-				panic(e)
+				panic(fmt.Sprintf("profile %q, seed %d: %v", p.Name, seed, e))
 			}
 			r.Fault = f
 		}

@@ -39,6 +39,7 @@ type shadow struct {
 	electedEnd        int64               // the log end of the winner of the last one
 	leaders           map[int32]int32     // leader by leader epoch
 	longest           []entry             // the longest committed log that an unsafe election has found
+	earlier           [][]entry           // the committed log before each unsafe election
 	givenUpBelowEpoch int32               // an operator gave up what leaders of older epochs still commit; 0: nothing
 	partial           bool                // an unsafe election had only logs to choose from that lack values which compaction removed
 }
@@ -368,6 +369,18 @@ func (n *node) logEnd() int64 {
 	return n.atExit.end
 }
 
+// deletedPrefix returns the entries below the start of a log, from a committed log that has the same leader epoch just before that start.
+// It returns nil if there is none.
+func (s *shadow) deletedPrefix(l *logstore.Log) []entry {
+	start, epoch := l.Start()
+	for _, committed := range slices.Concat([][]entry{s.committed}, s.earlier) {
+		if 0 < start && start <= int64(len(committed)) && committed[start-1].epoch == epoch {
+			return slices.Clone(committed[:start])
+		}
+	}
+	return nil
+}
+
 // applyUnsafeElection shortens the committed log to what the chosen leader has. The metadata has reported the loss.
 func (w *World) applyUnsafeElection(event *metadata.Event) {
 	e := event.Unsafe
@@ -391,6 +404,12 @@ func (w *World) applyUnsafeElection(event *metadata.Event) {
 			keep = off
 		}
 	}
+	deleted := w.shadow.deletedPrefix(l)
+	for off := range min(keep, int64(len(deleted))) {
+		if deleted[off] != w.shadow.committed[off] {
+			keep = min(keep, off)
+		}
+	}
 	keep = w.survivingEnd(n, keep)
 	w.shadow.partial = w.shadow.partial || end < l.Compacted().Whole
 	w.reader = reader{}
@@ -404,9 +423,13 @@ func (w *World) applyUnsafeElection(event *metadata.Event) {
 	if len(w.shadow.committed) >= len(w.shadow.longest) {
 		w.shadow.longest = slices.Clone(w.shadow.committed)
 	}
+	w.shadow.earlier = append(w.shadow.earlier, slices.Clone(w.shadow.committed))
 	w.shadow.committed = w.shadow.committed[:keep]
-	if keep < start && start <= int64(len(w.shadow.longest)) { // the leader has deleted records that an earlier election gave up
-		w.shadow.committed = append(w.shadow.committed, w.shadow.longest[keep:start]...)
+	if deleted == nil && start <= int64(len(w.shadow.longest)) {
+		deleted = w.shadow.longest[:start]
+	}
+	if keep < int64(len(deleted)) { // the leader has deleted records that an earlier election gave up
+		w.shadow.committed = append(w.shadow.committed, deleted[keep:]...)
 	}
 	for o := range w.shadow.acked {
 		if o >= keep {
