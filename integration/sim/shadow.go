@@ -150,7 +150,7 @@ func (w *World) checkHighWatermarks() {
 		if loss := l.AppliedLoss(); loss > n.observed.lossEpoch {
 			n.observed.lossEpoch, n.observed.hw = loss, min(n.observed.hw, hw) // earlier positions no longer count
 		}
-		if p.Record().LeaderEpoch < w.shadow.givenUpBelowEpoch {
+		if p.Record().LossEpoch < w.shadow.givenUpBelowEpoch { // the election may have kept the leader epoch
 			n.observed.hw, n.observed.led = hw, false // an operator gave up what it still commits
 			continue
 		}
