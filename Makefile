@@ -342,7 +342,7 @@ sim-long: ## simulate for an hour
 	go test ./integration/sim -run TestRandomSchedules -count 1 -v -timeout 90m -for 1h
 
 .PHONY: sim-mutants
-sim-mutants: ## drop each safety check in turn; the simulation must notice (BUDGET=10m at most for each; MUTANTS=a,b or SAMPLE=n FROM=seed)
+sim-mutants: ## drop each safety check in turn; the simulation must notice (BUDGET=10m at most for each; MUTANTS=a,b or SAMPLE=n; FROM=seed repeats a run)
 	go test ./integration/sim -run TestFindsEveryMutant -count 1 -v -timeout 5h -budget $(BUDGET) -mutants "$(MUTANTS)" -sample $(SAMPLE) -from $(FROM)
 
 .PHONY: wal-crashes

@@ -4,7 +4,6 @@ import (
 	"context"
 	"flag"
 	"fmt"
-	"math/rand/v2"
 	"os"
 	"os/exec"
 	"path/filepath"
@@ -73,10 +72,7 @@ func TestFindsEveryMutant(t *testing.T) {
 	mutants := slices.Concat(mutant.Checks, mutant.Compaction, mutant.Groups, mutant.Transactions, mutant.FollowerReads, mutant.Imports,
 		mutant.Placement, mutant.Clocks, mutant.Reachability, mutant.Streams, mutant.Tiering, mutant.Shares, mutant.Repairs, mutant.Acks,
 		mutant.Rollbacks)
-	if *sampleFlag > 0 {
-		rand.New(rand.NewPCG(*fromFlag, 0)).Shuffle(len(mutants), func(i, j int) { mutants[i], mutants[j] = mutants[j], mutants[i] })
-		mutants = mutants[:*sampleFlag]
-	}
+	mutants = mutant.Sample(mutants, *sampleFlag, *fromFlag)
 	if *onlyFlag != "" {
 		mutants = nil
 		for name := range strings.SplitSeq(*onlyFlag, ",") {
@@ -230,7 +226,8 @@ func (h *mutantSearch) search(m mutant.Mutant, f finding, budget time.Duration) 
 			only = profile
 		}
 	}
-	out := output(t, budget+testTimeMargin, binary, m.Name, "-test.run", "^TestRandomSchedules", "-for", budget.String(), "-profile", only)
+	out := output(t, budget+testTimeMargin, binary, m.Name, "-test.run", "^TestRandomSchedules", "-for", budget.String(), "-profile", only,
+		"-from", fmt.Sprint(*fromFlag))
 	if seed, profile, fault, ok := parseFailedSchedule(out); ok {
 		schedule := fmt.Sprintf("SEED=%s PROFILE=%q", seed, profile)
 		out := output(t, testTimeMargin, os.Args[0], "", "-test.run", "^TestRandomSchedules", "-seed", seed, "-profile", profile)
