@@ -97,7 +97,7 @@ await_one() {
   local name
   read -r -u "$pipe" name
   wait "${running[$name]}" || true
-  kill -- "-${running[$name]}" 2>/dev/null || true # nodes that a crashed suite has left would slow down the others
+  kill -KILL -- "-${running[$name]}" 2>/dev/null || true # nodes that a crashed suite has left would slow down the others
   unset "running[$name]"
   printf '%3d min  %-22s%s\n' $((SECONDS / 60)) "$name" "$(cat "$results/$name")" >&2
 }
@@ -128,6 +128,7 @@ report() {
 clean_up() {
   for pid in "${running[@]}"; do
     kill -- "-$pid" 2>/dev/null && wait "$pid" || true
+    kill -KILL -- "-$pid" 2>/dev/null || true # the browser's driver survives the first signal
   done
   stop_docker_engine
 }
