@@ -500,7 +500,7 @@ kafka-stop: ## stop it
 ##@ Release
 
 .PHONY: release-check
-release-check: ## run the suites that .ci/run omits or samples; takes up to two hours, and resumes at the same commit (ONLY=regexp)
+release-check: ## run the suites that .ci/run omits or samples, several at once; resumes at the same commit (ONLY=regexp)
 	tools/suites.sh $@ '$(value ONLY)'
 
 .PHONY: nightly
