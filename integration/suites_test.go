@@ -18,7 +18,7 @@ const (
 // repositoryWithSuites makes a repository with the scripts of tools/ and this table of suites. It returns a function that runs a
 // command there, requires it to succeed, and returns its standard output.
 func repositoryWithSuites(t *testing.T, table string) func(script string) string {
-	for _, program := range []string{"git", "make"} {
+	for _, program := range []string{"git", "make", "setsid"} {
 		if _, err := exec.LookPath(program); err != nil {
 			t.Skip("needs " + program)
 		}
@@ -76,6 +76,17 @@ exclusive | release-check | alone |       | | test -e first && test -e heavy && 
 second    | release-check | 80    |       | | touch second
 `)
 	require.Contains(t, run(releaseCheck), "5 of 5 suites passed")
+}
+
+// The sixth field of /proc/PID/stat is the session. A signal that a shell ignored at its start cannot be trapped.
+func TestEachSuiteHasItsOwnSessionAndReceivesSignals(t *testing.T) {
+	const recordSession = `cut -d ' ' -f 6 /proc/self/stat >>sessions`
+	run := repositoryWithSuites(t, `one     | release-check | 10 | | | `+recordSession+`
+another | release-check | 10 | | | `+recordSession+`
+signals | release-check | 10 | | | trap 'exit 0' INT; kill -INT $$; exit 1
+`)
+	require.Contains(t, run(recordSession+" && "+releaseCheck), "3 of 3 suites passed")
+	require.Equal(t, "3\n", run("sort -u sessions | wc -l"))
 }
 
 func TestReleaseCheckStillHasTheSuitesOfTheReleases(t *testing.T) {

@@ -68,29 +68,15 @@ may_start() { # name
   [ ${#running[@]} = 0 ] || [ "${cpu[$1]}" = 0 ] || [ "$total" -le "$capacity" ]
 }
 
-run_suite() { # name; prints the result
-  local log=$results/$1.log start=$SECONDS status=0 priority=0 TIMEFORMAT='%0U + %0S' user_and_system
-  [ "${cpu[$1]}" != 0 ] || priority=19
-  user_and_system=$({ time nice -n "$priority" bash -c "${command[$1]}" >"$log" 2>&1; } 2>&1) || status=$?
-  local took="$((SECONDS - start)) s, with $((user_and_system)) s of CPU time"
-  if [ "$status" != 0 ]; then
-    echo "failed after $took: see $log"
-  elif grep -q 'SKIPPED:' "$log"; then
-    echo "skipped in part:$(grep -m1 'SKIPPED:' "$log" | sed 's/.*SKIPPED://')"
-  else
-    echo "passed in $took"
-  fi
-}
-
-# start runs a suite in a process group of its own, so that it can be ended whole. At its end, it writes its name to the pipe.
+# start runs a suite in a session of its own, so that it can be ended whole. Linux also divides the CPU time evenly between sessions, so
+# a suite with many busy threads cannot starve the others.
 start() { # name
-  set -m
-  (
-    trap 'echo "$1" >&"$pipe"' EXIT
-    run_suite "$1" </dev/null >"$results/$1" {pipe}>&-
-  ) &
+  local niceness=0
+  [ "${cpu[$1]}" != 0 ] || niceness=19
+  # A background command of a script would ignore SIGINT and SIGQUIT, which tests send to nodes.
+  env --default-signal=INT,QUIT setsid tools/run-suite.sh "$1" "$results/$1.log" "$niceness" "${command[$1]}" \
+    </dev/null >"$results/$1" 3>&"$pipe" {pipe}>&- &
   running[$1]=$!
-  set +m
 }
 
 await_one() {
