@@ -83,6 +83,7 @@ type distanceCell struct {
 type distanceResult struct {
 	p50, p99 time.Duration // of latencyRow
 	mbs      float64       // of the other rows
+	cpuPerGB float64       // seconds of all nodes, in the other rows
 	bytes    int64         // of the values that were replicated during the run
 	probed   time.Duration // the proxy's real round trip
 }
@@ -174,8 +175,12 @@ func (b *distanceBench) runCell(ctx context.Context, c cluster, cell distanceCel
 	before := b.delay.Forwarded()
 	profiled := b.startProfiles(ctx, c, fmt.Sprintf("%s-%dms", cell.row, cell.roundTrip.Milliseconds()), round, b.fixedRate.duration)
 	var r distanceResult
+	var cpu time.Duration
 	probed, err := b.probe.During(ctx, func() (err error) {
-		r, err = measure()
+		cpu, err = cpuDuring(c.system.Pids(), func() (err error) {
+			r, err = measure()
+			return err
+		})
 		return err
 	})
 	forwarded := b.delay.Forwarded() - before
@@ -186,6 +191,7 @@ func (b *distanceBench) runCell(ctx context.Context, c cluster, cell distanceCel
 		return distanceResult{}, fmt.Errorf("%d bytes count as replicated, but only %d passed the delay proxy", r.bytes, forwarded)
 	}
 	r.probed = probed
+	r.cpuPerGB = secondsPerGB(cpu, r.bytes)
 	return r, nil
 }
 

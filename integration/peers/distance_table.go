@@ -13,21 +13,22 @@ func (all distanceResults) median(cell distanceCell) (r distanceResult, ok bool)
 		return distanceResult{}, false
 	}
 	var p50, p99, probed []time.Duration
-	var mbs []float64
+	var mbs, cpuPerGB []float64
 	for _, r := range all[cell] {
 		p50 = append(p50, r.p50)
 		p99 = append(p99, r.p99)
 		probed = append(probed, r.probed)
 		mbs = append(mbs, r.mbs)
+		cpuPerGB = append(cpuPerGB, r.cpuPerGB)
 	}
-	return distanceResult{p50: median(p50), p99: median(p99), probed: median(probed), mbs: median(mbs)}, true
+	return distanceResult{p50: median(p50), p99: median(p99), probed: median(probed), mbs: median(mbs), cpuPerGB: median(cpuPerGB)}, true
 }
 
 func (r distanceResult) format(row string) string {
 	if row == latencyRow {
 		return fmt.Sprintf("%s / %s ms", millis(r.p50), millis(r.p99))
 	}
-	return fmt.Sprintf("%.1f MB/s", r.mbs)
+	return fmt.Sprintf("%.1f s/GB of CPU time at %.1f MB/s", r.cpuPerGB, r.mbs)
 }
 
 func (p distancePlan) title(row string) string {

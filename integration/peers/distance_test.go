@@ -40,23 +40,23 @@ func TestDistanceTableHasMediansRoundTripsAndRatios(t *testing.T) {
 	kafka, ours := p.subjects[0], p.subjects[1]
 	var out strings.Builder
 	require.NoError(t, printDistance(&out, p, distanceResults{
-		{catchUpRow, 0, ours}:        {{mbs: 500, probed: ms / 10}},
+		{catchUpRow, 0, ours}:        {{mbs: 500, cpuPerGB: 2, probed: ms / 10}},
 		{latencyRow, 20 * ms, kafka}: {{p50: 53 * ms, p99: 81 * ms, probed: 21 * ms}},
 		{latencyRow, 20 * ms, ours}:  {{p50: 30 * ms, p99: 31 * ms}, {p50: 22 * ms, p99: 90 * ms}, {p50: 23 * ms, p99: 25 * ms}},
-		{catchUpRow, 20 * ms, kafka}: {{mbs: 40, probed: 20 * ms}},
-		{catchUpRow, 20 * ms, ours}:  {{mbs: 100, probed: 22 * ms}},
+		{catchUpRow, 20 * ms, kafka}: {{mbs: 40, cpuPerGB: 12.5, probed: 20 * ms}},
+		{catchUpRow, 20 * ms, ours}:  {{mbs: 100, cpuPerGB: 3, probed: 22 * ms}},
 	}))
 	require.Equal(t, `| 0 ms between the nodes | Kafka | Cordwood isr |
 |---|---|---|
 | p50 / p99 of a commit, 20 producers, 200 records/s | not measured | not measured |
-| a new replica catching up | not measured | 500.0 MB/s |
+| a new replica catching up | not measured | 2.0 s/GB of CPU time at 500.0 MB/s |
 | probed round trip, in the row where it was longest | not measured | 0.1 ms |
 
 | 20 ms between the nodes | Kafka | Cordwood isr |
 |---|---|---|
 | p50 / p99 of a commit, 20 producers, 200 records/s | 53.0 / 81.0 ms | 23.0 / 31.0 ms |
 | the same in round trips | 2.65 / 4.05 | 1.15 / 1.55 |
-| a new replica catching up | 40.0 MB/s | 100.0 MB/s (2.5 × Kafka) |
+| a new replica catching up | 12.5 s/GB of CPU time at 40.0 MB/s | 3.0 s/GB of CPU time at 100.0 MB/s (2.5 × Kafka) |
 | probed round trip, in the row where it was longest | 21.0 ms | 22.0 ms |
 
 `, out.String())

@@ -62,7 +62,7 @@ func main() {
 	flag.StringVar(&opt.dir, "dir", "", "directory for data (default: the system's temporary directory)")
 	flag.IntVar(&opt.count, "count", 5000, "records that the synchronous producer sends in each round")
 	flag.IntVar(&opt.warmup, "warmup", 10000, "unmeasured requests before those, so that the JVM has compiled the request path")
-	flag.IntVar(&opt.rounds, "rounds", 4, "number of rounds; the first one is ignored")
+	flag.IntVar(&opt.rounds, "rounds", 6, "number of rounds; the first one is ignored")
 	flag.StringVar(&opt.kfake, "kfake", ".cache/kfake", "path of the kfake binary, for -startup")
 	flag.BoolVar(&opt.cold, "cold", false, "do not fill the page cache first")
 	flag.IntVar(&opt.failoverPartitions, "partitions", 0, "partitions in the row failover of -tiering (default 10,000; -short: 100)")
@@ -208,7 +208,9 @@ var measures = [mCount]measure{
 	{"transaction on 3 partitions, p50; Kafka's default", "ms", 0, false},
 	{"  with a pause between transactions", "ms", 0, false},
 	{"a commit every 100 ms", "MB/s", 0, true},
+	{"  CPU time, all nodes", "s/GB", 0, false},
 	{"  the same load without transactions", "MB/s", 0, true},
+	{"  CPU time, all nodes", "s/GB", 0, false},
 	{"  with / without", "", 0.9, true},
 	{"coordinator killed: open transactions served again", "s", 2, false},
 }
@@ -237,7 +239,9 @@ const (
 	mTxnDefault
 	mTxnDefaultPaused
 	mTxnRate
+	mTxnRateCPU
 	mTxnBaseline
+	mTxnBaselineCPU
 	mTxnShare
 	mTxnFailover
 	mCount
@@ -356,15 +360,7 @@ func (c *contender) throughput(ctx context.Context, opt options, acks int16) err
 	if err != nil {
 		return err
 	}
-	before, err := load.CPU(c.system.Pids()...)
-	if err != nil {
-		return err
-	}
-	r, err := load.Produce(ctx, load.Target{Seeds: c.system.Seeds(), Topic: topic, Acks: acks}, opt.bytes)
-	if err != nil {
-		return err
-	}
-	after, err := load.CPU(c.system.Pids()...)
+	mbs, cpuPerGB, err := c.produce(ctx, load.Target{Seeds: c.system.Seeds(), Topic: topic, Acks: acks}, opt.bytes)
 	if err != nil {
 		return err
 	}
@@ -372,28 +368,34 @@ func (c *contender) throughput(ctx context.Context, opt options, acks int16) err
 	if acks == 1 {
 		rate, cpu = mOne, mOneCPU
 	}
-	c.note(rate, r.MBs())
-	c.note(cpu, (after-before).Seconds()/(float64(r.Bytes)/1e9))
+	c.note(rate, mbs)
+	c.note(cpu, cpuPerGB)
 	return c.reclaim(ctx, opt)
+}
+
+// produce writes bytes as fast as it can. It returns the rate, and the CPU time of all nodes in seconds per GB.
+func (c *contender) produce(ctx context.Context, target load.Target, bytes int64) (mbs, cpuPerGB float64, err error) {
+	var r load.Result
+	cpu, err := cpuDuring(c.system.Pids(), func() (err error) {
+		r, err = load.Produce(ctx, target, bytes)
+		return err
+	})
+	return r.MBs(), secondsPerGB(cpu, r.Bytes), err
 }
 
 // commits lets groups commit offsets. Cordwood's are on disk before it responds, Kafka's in the memory of the in-sync replicas.
 func (c *contender) commits(ctx context.Context, topic string) error {
 	const during = 3 * time.Second
-	before, err := load.CPU(c.system.Pids()...)
-	if err != nil {
+	var rate float64
+	cpu, err := cpuDuring(c.system.Pids(), func() (err error) {
+		rate, err = load.Commits(ctx, c.system.Seeds(), topic, 64, during)
 		return err
-	}
-	rate, err := load.Commits(ctx, c.system.Seeds(), topic, 64, during)
-	if err != nil {
-		return err
-	}
-	after, err := load.CPU(c.system.Pids()...)
+	})
 	if err != nil {
 		return err
 	}
 	c.note(mCommits, rate)
-	c.note(mCommitsCPU, (after-before).Seconds()*1e6/(rate*during.Seconds()))
+	c.note(mCommitsCPU, cpu.Seconds()*1e6/(rate*during.Seconds()))
 	return nil
 }
 

@@ -135,16 +135,18 @@ func (c *contender) txnThroughput(ctx context.Context, opt options, round int) e
 		}
 		target := load.Target{Seeds: c.system.Seeds(), Topic: topic, Acks: -1, CommitInterval: interval, Buffered: txnBuffered,
 			Login: c.retrying()}
-		r, err := load.Produce(ctx, target, opt.bytes/2)
+		mbs, cpuPerGB, err := c.produce(ctx, target, opt.bytes/2)
 		if err := errors.Join(err, c.reclaim(ctx, opt)); err != nil {
 			return err
 		}
 		switch {
 		case round == 0:
 		case interval == 0:
-			c.note(mTxnBaseline, r.MBs())
+			c.note(mTxnBaseline, mbs)
+			c.note(mTxnBaselineCPU, cpuPerGB)
 		default:
-			c.note(mTxnRate, r.MBs())
+			c.note(mTxnRate, mbs)
+			c.note(mTxnRateCPU, cpuPerGB)
 		}
 	}
 	if rate, ok := c.median(mTxnRate); ok {

@@ -104,3 +104,20 @@ func usageDuring(c cluster, f func() error) (string, error) {
 		float64(after.brokers-before.brokers)/took, float64(after.clients-before.clients)/took,
 		100*after.utilisationSince(before.usage), (after.diskBytes-before.diskBytes)/1e6), nil
 }
+
+// cpuDuring returns the CPU time that the processes take while f runs.
+func cpuDuring(pids []int, f func() error) (time.Duration, error) {
+	before, err := load.CPU(pids...)
+	if err != nil {
+		return 0, err
+	}
+	if err := f(); err != nil {
+		return 0, err
+	}
+	after, err := load.CPU(pids...)
+	return after - before, err
+}
+
+func secondsPerGB(cpu time.Duration, bytes int64) float64 {
+	return cpu.Seconds() / (float64(bytes) / 1e9)
+}

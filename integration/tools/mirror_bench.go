@@ -213,16 +213,26 @@ func (b *mirrorBench) round(ctx context.Context, round int, bytes, records int64
 		if err := b.warmCache(ctx); err != nil {
 			return err
 		}
+		cpuBefore, err := load.CPU(c.Pid())
+		if err != nil {
+			return err
+		}
 		took, err := b.catchUp(ctx, c, records)
 		if err != nil {
 			return fmt.Errorf("%s, round %d: %w", c.Name, round, err)
+		}
+		cpuAfter, err := load.CPU(c.Pid())
+		if err != nil {
+			return err
 		}
 		peak, err := load.PeakResident(c.Pid())
 		if err != nil {
 			return err
 		}
 		rates = append(rates, load.Result{Bytes: bytes, Took: took}.MBs())
-		row = append(row, fmt.Sprintf("%.0f MB/s", rates[i]), fmt.Sprintf("%d MiB%s", peak>>20, missed(i == 0 && peak >= mirrorResidentTarget)))
+		cpuPerGB := (cpuAfter - cpuBefore).Seconds() / (float64(bytes) / 1e9)
+		row = append(row, fmt.Sprintf("%.0f MB/s, %.1f s/GB of its CPU time", rates[i], cpuPerGB))
+		row = append(row, fmt.Sprintf("%d MiB%s", peak>>20, missed(i == 0 && peak >= mirrorResidentTarget)))
 		progress("  round %d: %s copied %.0f MB/s", round, c.Name, rates[i])
 	}
 	if !b.alone {
