@@ -215,7 +215,7 @@ func contiguous(t testing.TB, l *Log) {
 
 func TestCompactionKeepsTheNewestValueOfEveryKey(t *testing.T) {
 	skipIfShort(t)
-	for seed := range uint64(200) {
+	for seed := range slowSeeds(200) {
 		w := newCompactWorld(t, seed)
 		for range 150 {
 			w.step()
@@ -268,7 +268,7 @@ func (f *hookFS) SyncDir(name string) error    { f.before(); return f.FS.SyncDir
 
 func TestInterruptedCompactionLosesNothing(t *testing.T) {
 	skipIfShort(t)
-	for seed := range uint64(10) {
+	for seed := range slowSeeds(10) {
 		w := newCompactWorld(t, seed)
 		hook := &hookFS{FS: w.mem, before: func() {}}
 		if err := w.Dir.Close(); err != nil {
@@ -389,7 +389,7 @@ func TestEmptyValueIsNoTombstone(t *testing.T) {
 // TestCompactionGoesOnAfterCrashes ends the process or the power in the middle of one pass after another, and writes on each time.
 func TestCompactionGoesOnAfterCrashes(t *testing.T) {
 	skipIfShort(t)
-	for seed := range uint64(30) {
+	for seed := range slowSeeds(30) {
 		w := newCompactWorld(t, seed)
 		for range 25 {
 			for range w.r.IntN(15) {

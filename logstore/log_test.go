@@ -3,6 +3,7 @@ package logstore
 import (
 	"context"
 	"errors"
+	"flag"
 	"testing"
 	"time"
 
@@ -38,6 +39,16 @@ func skipIfShort(t *testing.T) {
 	if testing.Short() {
 		t.Skip("exhaustive and sequential")
 	}
+}
+
+var allSeeds = flag.Bool("all-seeds", false, "run the slow randomized tests with all their seeds, not the first quarter")
+
+// slowSeeds returns how many seeds a slow randomized test runs. make test has time for a quarter, and make logstore-seeds runs all.
+func slowSeeds(all uint64) uint64 {
+	if *allSeeds {
+		return all
+	}
+	return (all + 3) / 4
 }
 
 func newTestDir(t testing.TB) *testDir {

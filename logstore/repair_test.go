@@ -179,7 +179,7 @@ func (p *damagedPair) compareReads() (failed int) {
 
 func TestRandomDamageIsNeverReadAndIsRepairedExactly(t *testing.T) {
 	skipIfShort(t)
-	for seed := range uint64(600) {
+	for seed := range slowSeeds(600) {
 		t.Run(fmt.Sprint("seed ", seed), func(t *testing.T) {
 			p := newDamagedPair(t, seed)
 			const running, killed, stopped = 0, 1, 2

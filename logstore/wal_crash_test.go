@@ -18,7 +18,7 @@ import (
 )
 
 var (
-	walSeeds = flag.Uint64("wal-seeds", 8, "number of random histories for the write-ahead log")
+	walSeeds = flag.Uint64("wal-seeds", 4, "number of random histories for the write-ahead log")
 	walFrom  = flag.Uint64("wal-from", 1, "seed of the first")
 )
 

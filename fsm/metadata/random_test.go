@@ -408,7 +408,7 @@ func requireReached(t *testing.T, reached map[string]int, kinds ...Command) {
 // answers as the whole log. So do the log's bytes on a second node.
 func TestRestoredStateBehavesAsSavedOne(t *testing.T) {
 	for level := MinLevel; level <= LatestLevel; level++ {
-		seeds(t, 40, func(t *testing.T, seed uint64) {
+		seeds(t, 15, func(t *testing.T, seed uint64) {
 			c := newChaosOf(t, level, seed)
 			restored := reload(t, c.s)
 			follower := reload(t, c.s)

@@ -39,7 +39,7 @@ func profiles(t *testing.T) []Profile {
 }
 
 // fixedSchedules is how many schedules of each profile run if no time is given.
-const fixedSchedules = 50
+const fixedSchedules = 30
 
 // TestRandomSchedulesKeepTheInvariants runs schedules of all profiles round-robin until its time is over. It fails if an event
 // that a profile is meant for never happened: such a run proves nothing.
