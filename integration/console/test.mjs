@@ -26,7 +26,8 @@ async function fill() {
 	await command('topic', 'create', 'sessions', '-p', '2', '-r', '3');
 	await command('topic', 'create', 'payments.refunds', '-p', '1', '-r', '1');
 	await command('topic', 'create', 'quiet', '-p', '4', '-r', '3');
-	await command('produce', 'quiet', '--count', '2000', '--size', '100', '-q');
+	// Records without keys could leave a partition empty, and whatIf compares the fates of records.
+	for (const partition of ['0', '1', '2', '3']) await command('produce', 'quiet', '-p', partition, '--count', '500', '--size', '100', '-q');
 	cluster.background('produce', 'orders', '--count', '100000000', '--rate', '200/s', '--size', '200', '-q');
 	cluster.background('consume', 'orders', '-g', 'billing', '-q');
 }
