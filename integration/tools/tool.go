@@ -80,9 +80,13 @@ func (t tool) do(ctx context.Context, opt options, dir string) (r row) {
 		return r
 	}
 	began := time.Now()
-	adjust := t.nodes
-	if adjust == nil { // only migrations have options of their own
-		adjust = opt.configureNodes
+	adjust := func(o *harness.Options) error {
+		if t.nodes != nil {
+			if err := t.nodes(o); err != nil {
+				return err
+			}
+		}
+		return opt.configureNodes(o)
 	}
 	s, err := newStage(ctx, opt.binary, filepath.Join(dir, t.id()), adjust)
 	s.installed, s.kafka, s.sources = installed, opt.kafka, opt.sources
