@@ -39,8 +39,9 @@ var planted = []struct {
 	{"healthy", "all", nil, ""},
 	{"ackEarly", "kill,isolate", lost, ""},
 	{"countsSent", "isolate,halves", lost, ""},
-	// A follower must be elected before it has fetched again what it truncated, which on loopback takes no time.
-	{"truncToHW", "killall", lost, "--period 2s --round-trip 50ms"},
+	// A follower must be elected before it has fetched again what it truncated, which on loopback takes no time. Even with
+	// the delay, few restarts elect such a follower, so the run is longer.
+	{"truncToHW", "killall", lost, "--period 2s --round-trip 50ms --duration 120s"},
 	{"offByOne", "kill,elect", []history.Kind{history.AckOffset}, ""},
 	// These append a record twice only if its leader changed after copying it but before acknowledging it, or if the answer was
 	// late.
