@@ -14,6 +14,7 @@ import (
 	"path/filepath"
 	"slices"
 	"strings"
+	"syscall"
 	"testing"
 	"time"
 
@@ -120,12 +121,17 @@ func judged(t *testing.T, binary, name, faults, more string, kinds []history.Kin
 	defer cancel()
 	args := append([]string{"torture", "-q", "-o", "json", "--faults", faults}, strings.Fields(usual+" "+more)...)
 	cmd := exec.CommandContext(ctx, binary, args...)
+	cmd.Cancel = func() error { return cmd.Process.Signal(syscall.SIGQUIT) } // prints where torture waits
+	cmd.WaitDelay = time.Minute
 	if name != "healthy" {
 		cmd.Env = append(cmd.Environ(), "TMPDIR="+t.TempDir()) // a mutant is expected to fail, and a failed run keeps its data
 	}
 	var out, errs bytes.Buffer
 	cmd.Stdout, cmd.Stderr = &out, &errs
 	err := cmd.Run()
+	if ctx.Err() != nil {
+		t.Errorf("torture of %s did not end: %s", name, &errs)
+	}
 	var ended *exec.ExitError
 	if err != nil && !errors.As(err, &ended) {
 		return err.Error(), false
