@@ -11,6 +11,7 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/harness"
@@ -129,8 +130,15 @@ func deleteTopics(ctx context.Context, seeds []string, dir string) error {
 	}
 	names := slices.DeleteFunc(topics.Names(), func(name string) bool { return !strings.HasPrefix(name, topicPrefix) })
 	deleted, err := admin.DeleteTopics(ctx, names...)
-	if err := errors.Join(err, deleted.Error()); err != nil {
+	if err != nil {
 		return fmt.Errorf("delete topics: %w", err)
+	}
+	for _, topic := range deleted {
+		// A busy broker still lists a topic that an earlier call has deleted.
+		alreadyDeleted := errors.Is(topic.Err, kerr.UnknownTopicOrPartition)
+		if topic.Err != nil && !alreadyDeleted {
+			return fmt.Errorf("delete topic %s: %w", topic.Topic, topic.Err)
+		}
 	}
 	return wait.Until(ctx, 200*time.Millisecond, func() error {
 		left, err := filepath.Glob(filepath.Join(dir, "*", "data", topicPrefix+"*"))
