@@ -188,7 +188,7 @@ func (w *witness) lost(kept keptRecords) (n int) {
 type scenarioOutcome struct {
 	stalls  bool // for more than two seconds
 	stops   bool // permanently
-	mayLose bool // it does if it acknowledges a record in the follower's short hiccup, which a busy machine can prevent
+	mayLose bool // it does if it acknowledges a record that the surviving replica lacks, which depends on timing
 	offline bool
 }
 
@@ -202,7 +202,10 @@ func TestScenariosAgreeWithAnIndependentClient(t *testing.T) {
 		"hung-follower":          {acksOne: {}, quorum: {}, isr: {stalls: true}},
 		"two-disks-lost":         {acksOne: {mayLose: true}, quorum: {stalls: true, mayLose: true}, isr: {stalls: true}},
 		"no-controller-one-down": {acksOne: {}, quorum: {}, isr: {stalls: true}},
-		"five-two-lost":          {"quorum-r5-min3": {}, quorum: {stops: true, offline: true}, isr: {stops: true}, "isr-r3-min1": {}},
+		// The two lost disks are a majority of three, so they may hold the only copies of the last acknowledged records.
+		"five-two-lost": {
+			"quorum-r5-min3": {}, quorum: {stops: true, offline: true, mayLose: true}, isr: {stops: true}, "isr-r3-min1": {},
+		},
 	} {
 		t.Run(name, func(t *testing.T) {
 			t.Parallel()
@@ -229,9 +232,9 @@ func TestScenariosAgreeWithAnIndependentClient(t *testing.T) {
 				kept := r.kept(row.Topic)
 				requireSameOutage(t, row, outcomes[row.Topic], witnesses[row.Topic], repair)
 				requireSameLoss(t, row, outcomes[row.Topic], witnesses[row.Topic], kept)
-				witnessed += witnesses[row.Topic].lost(kept)
-				if row.Lost != nil {
+				if row.Lost != nil { // an unknown loss agrees with any count
 					reported += *row.Lost
+					witnessed += witnesses[row.Topic].lost(kept)
 				}
 			}
 			require.Equal(t, outcomes[acksOne].mayLose, witnessed > 0, "the witnesses lost %d records", witnessed)
