@@ -26,15 +26,19 @@ func lostOnly(r history.Report) (count, allowed int) {
 	return count, allowed
 }
 
-// The test kills and cuts off leaders until a record of acks=1 is lost. The exit code must be 0, since acks=1 allows that. The same
-// history must end with 20 if its header claims acks=all.
+// The test isolates one node after another until a record of acks=1 is lost. The exit code must be 0, since acks=1 allows that. The
+// same history must end with 20 if its header claims acks=all.
+//
+// The fault must be isolate. An isolated leader acknowledges records that no follower can fetch, and the other two nodes elect a
+// successor without those records. A kill loses a record only in the moment before the next fetch. The fault primaries separates all
+// three nodes, so that no successor is elected.
 func TestAcksOneMayLoseWhatAcksAllMayNot(t *testing.T) {
 	e2e.OptIn(t, "torture-allowed")
 	dir := t.TempDir()
 	saved := filepath.Join(dir, "history")
 	const tries = 4
 	for try := range tries {
-		out, code := torture(t, "--duration", "40s", "--period", "4s", "--faults", "kill,primaries", "--history", saved)
+		out, code := torture(t, "--duration", "40s", "--period", "4s", "--faults", "isolate", "--history", saved)
 		require.Zero(t, code, out)
 		f, err := os.Open(saved)
 		require.NoError(t, err)
@@ -43,7 +47,7 @@ func TestAcksOneMayLoseWhatAcksAllMayNot(t *testing.T) {
 		count, allowed := lostOnly(history.Check(h))
 		require.Equal(t, count, allowed)
 		if count == 0 {
-			t.Logf("run %d lost nothing", try+1)
+			t.Logf("run %d lost nothing:\n%s", try+1, out)
 			continue
 		}
 		t.Logf("run %d: %d lost, all allowed", try+1, count)
