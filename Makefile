@@ -484,6 +484,12 @@ slow-follower: ROUNDS = 5
 slow-follower: build ## measure what a paused follower costs under each commit rule, on an idle machine
 	$(LOOP) -run TestPausedFollower
 
+.PHONY: pauses
+pauses: ROUNDS = 3
+pauses: build ## measure how long each operation and fault makes clients wait, beside the last release (CASES=regexp,regexp BUILD_UNDER_TEST=commit BASELINE=commit or none CONFIRM=0 WITH_KAFKA=1; needs a C compiler, Java and Maven)
+	$(LOOP) -run TestPauses -kafka "$(CURDIR)/$(KAFKA)" -cases '$(value CASES)' -pauses-build "$(BUILD_UNDER_TEST)" \
+	  -pauses-baseline "$(BASELINE)" $(if $(CONFIRM),-pauses-confirm $(CONFIRM)) $(if $(WITH_KAFKA),-pauses-on-kafka)
+
 .PHONY: readme
 readme: image ## renew the README's picture, and the output in the README and the guides
 	bin/cordwood demo --svg docs/img/film.svg

@@ -100,8 +100,9 @@ var rules = []rule{
 		"the copier is a client of both clusters"},
 	{"cmd/cordwood/internal/backup", "cmd/cordwood/internal/ transport/client fsm/access fsm/metadata logstore/record logstore/store",
 		"it reads and writes clusters as a client"},
-	{"cmd/cordwood/internal/scenarios", "integration/harness integration/torture/nemesis transport/client fsm/metadata",
+	{"cmd/cordwood/internal/scenarios", "integration/harness integration/torture/nemesis transport/client fsm/metadata logstore/vfs",
 		"it measures a cluster from outside, like any client"},
+	{"cmd/cordwood/internal/pauses", "cmd/cordwood/internal/scenarios integration/systems", "it only orders runs and compares their figures"},
 	{"cmd/cordwood/internal/clitest", "", "the tests of every command package use it"},
 	{"cmd/cordwood/internal/faultcmd", commandImports +
 		" logstore/machine integration/dev integration/harness integration/lab integration/torture/",

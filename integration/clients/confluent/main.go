@@ -37,13 +37,15 @@ func run(args []string) error {
 		return consume(args[1], args[2], args[3:])
 	case len(args) == 3 && args[0] == "transact":
 		return transact(args[1], args[2])
+	case len(args) == 4 && args[0] == "relay":
+		return relay(args[1], args[2], args[3])
 	case len(args) == 5 && args[0] == "member":
 		return member(args[1], args[2], args[3], args[4], "")
 	case len(args) == 6 && args[0] == "member":
 		return member(args[1], args[2], args[3], args[4], args[5])
 	}
 	return errors.New("usage: version | produce SEEDS TOPIC CODEC | consume SEEDS TOPIC END... | transact SEEDS NAME | " +
-		"member SEEDS TOPIC GROUP ASSIGNOR [INSTANCE]")
+		"member SEEDS TOPIC GROUP ASSIGNOR [INSTANCE] | relay SEEDS TOPIC VALUE-BYTES")
 }
 
 func produce(seeds, topic, codec string) error {

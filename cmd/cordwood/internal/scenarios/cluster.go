@@ -135,8 +135,12 @@ func (c *cluster) createTopics(ctx context.Context, variants []variant, opt *Opt
 	}
 	ctx, cancel := context.WithTimeout(ctx, setupTimeout)
 	defer cancel()
-	created, err := c.admin.CreateTopics(ctx, topics, client.ChangeOptions{})
-	for _, t := range created {
+	return topicErrors(c.admin.CreateTopics(ctx, topics, client.ChangeOptions{}))
+}
+
+// topicErrors joins the error of a request with those of its topics.
+func topicErrors(results []client.TopicResult, err error) error {
+	for _, t := range results {
 		err = errors.Join(err, t.Err)
 	}
 	return err

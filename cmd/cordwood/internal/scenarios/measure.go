@@ -15,10 +15,12 @@ const (
 
 // write is one record as its producer saw it. Times count from the origin of the scenario.
 type write struct {
-	due     time.Duration // when it should have been sent
-	acked   bool
-	ackedAt time.Duration
-	offset  int64
+	due       time.Duration // when it should have been sent
+	acked     bool
+	ackedAt   time.Duration
+	partition int32
+	offset    int64
+	err       error // with which the client gave up on it
 }
 
 func (w write) latency() time.Duration { return w.ackedAt - w.due }
@@ -100,10 +102,11 @@ func longestOutage(all []outage, window span) (longest outage) {
 
 // readBack is what a consumer got from a partition after its producer had stopped.
 type readBack struct {
-	found   map[int]bool // by sequence number
-	readEnd int64        // the leader served the offsets below it
-	logEnd  int64        // of the leader, before the read
-	err     error        // why the read failed
+	partition int32
+	found     map[int]bool // by sequence number
+	readEnd   int64        // the leader served the offsets below it
+	logEnd    int64        // of the leader, before the read
+	err       error        // why the read failed
 }
 
 // loss is the fate of the acknowledged records that were not read back.
@@ -120,7 +123,7 @@ func (l loss) known() bool { return l.reason == "" }
 // the high watermark of a new leader is behind, and stays behind while too few replicas are in sync.
 func compare(writes []write, read readBack) (l loss) {
 	for sequence, w := range writes {
-		if !w.acked || read.found[sequence] {
+		if !w.acked || w.partition != read.partition || read.found[sequence] {
 			continue
 		}
 		if read.err != nil || read.readEnd <= w.offset && w.offset < read.logEnd {

@@ -97,15 +97,15 @@ func TestLoss(t *testing.T) {
 		unreadable int
 		cell       string
 	}{
-		{"unacknowledged records may be missing", readBack{found(0, 1, 2, 3, 4, 5, 6, 7), 8, 8, nil}, nil, 0, "0"},
-		{"or present", readBack{found(0, 1, 2, 3, 4, 5, 6, 7, 9), 9, 9, nil}, nil, 0, "0"},
-		{"overwritten records are lost", readBack{found(0, 1, 2, 5, 6, 7, 8, 9), 20, 20, nil}, []int{3, 4}, 0, "2"},
-		{"records beyond the leader's log are lost", readBack{found(0, 1, 2, 3, 4), 5, 5, nil}, []int{5, 6, 7}, 0, "3"},
-		{"records above the high watermark are unknown", readBack{found(0, 1, 2, 3, 4, 5), 6, 8, nil}, nil, 2, "unknown"},
-		{"a partial count is not a total", readBack{found(0, 1, 2, 3, 4), 5, 7, nil}, []int{7}, 2, "unknown"},
-		{"an uncommitted tail hides nothing", readBack{found(0, 1, 2, 3, 4, 5, 6, 7), 8, 10, nil}, nil, 0, "0"},
+		{"unacknowledged records may be missing", readBack{found: found(0, 1, 2, 3, 4, 5, 6, 7), readEnd: 8, logEnd: 8}, nil, 0, "0"},
+		{"or present", readBack{found: found(0, 1, 2, 3, 4, 5, 6, 7, 9), readEnd: 9, logEnd: 9}, nil, 0, "0"},
+		{"overwritten records are lost", readBack{found: found(0, 1, 2, 5, 6, 7, 8, 9), readEnd: 20, logEnd: 20}, []int{3, 4}, 0, "2"},
+		{"records beyond the leader's log are lost", readBack{found: found(0, 1, 2, 3, 4), readEnd: 5, logEnd: 5}, []int{5, 6, 7}, 0, "3"},
+		{"records above the high watermark are unknown", readBack{found: found(0, 1, 2, 3, 4, 5), readEnd: 6, logEnd: 8}, nil, 2, "unknown"},
+		{"a partial count is not a total", readBack{found: found(0, 1, 2, 3, 4), readEnd: 5, logEnd: 7}, []int{7}, 2, "unknown"},
+		{"an uncommitted tail hides nothing", readBack{found: found(0, 1, 2, 3, 4, 5, 6, 7), readEnd: 8, logEnd: 10}, nil, 0, "0"},
 		{"no leader", readBack{err: errors.New("no leader")}, nil, 8, "unknown"},
-		{"an interrupted read", readBack{found(0, 1), 8, 8, errors.New("timeout")}, nil, 6, "unknown"},
+		{"an interrupted read", readBack{found: found(0, 1), readEnd: 8, logEnd: 8, err: errors.New("timeout")}, nil, 6, "unknown"},
 	}
 	for _, tt := range tests {
 		t.Run(tt.name, func(t *testing.T) {

@@ -2,7 +2,9 @@ package scenarios
 
 import (
 	"context"
+	"crypto/rand"
 	"fmt"
+	"slices"
 	"strconv"
 	"strings"
 	"sync"
@@ -11,12 +13,12 @@ import (
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/integration/harness"
+	"cordwood/transport/client"
 )
 
 // produceClient is the part of kgo.Client that a producer uses.
 type produceClient interface {
 	Produce(context.Context, *kgo.Record, func(*kgo.Record, error))
-	Flush(context.Context) error
 	Close()
 }
 
@@ -101,22 +103,19 @@ type producer struct {
 func startProducer(ctx context.Context, client produceClient, s schedule, size int) *producer {
 	ctx, cancel := context.WithCancel(ctx)
 	p := &producer{schedule: s, client: client, cancel: cancel, sent: make(chan struct{})}
-	go p.send(ctx, make([]byte, size))
+	go p.send(ctx, size)
 	return p
 }
 
-func (p *producer) send(ctx context.Context, value []byte) {
+func (p *producer) send(ctx context.Context, size int) {
 	defer close(p.sent)
 	for sequence := 0; ; sequence++ {
 		if harness.Sleep(ctx, p.due(sequence)-p.now()) != nil || !p.admit(sequence) {
 			return
 		}
-		record := &kgo.Record{Key: []byte(keyPrefix + strconv.Itoa(sequence)), Value: value}
-		p.client.Produce(ctx, record, func(r *kgo.Record, err error) {
-			if err == nil {
-				p.acknowledge(sequence, r.Offset)
-			}
-		})
+		record := &kgo.Record{Key: []byte(keyPrefix + strconv.Itoa(sequence)), Value: make([]byte, size)}
+		_, _ = rand.Read(record.Value) // so that a client's compression does not lighten the load; it never fails
+		p.client.Produce(ctx, record, func(r *kgo.Record, err error) { p.complete(sequence, r, err) })
 	}
 }
 
@@ -131,11 +130,16 @@ func (p *producer) admit(sequence int) bool {
 	return true
 }
 
-func (p *producer) acknowledge(sequence int, offset int64) {
+// complete notes the outcome of a record.
+func (p *producer) complete(sequence int, r *kgo.Record, err error) {
 	now := p.now()
 	p.mu.Lock()
 	defer p.mu.Unlock()
-	p.writes[sequence] = write{due: p.due(sequence), acked: true, ackedAt: now, offset: offset}
+	if err != nil {
+		p.writes[sequence].err = err
+		return
+	}
+	p.writes[sequence] = write{due: p.due(sequence), acked: true, ackedAt: now, partition: r.Partition, offset: r.Offset}
 }
 
 // caughtUp reports whether a record that was due at or after the given time has been acknowledged.
@@ -162,9 +166,21 @@ func (p *producer) stop(end time.Duration) {
 func (p *producer) drain(ctx context.Context) {
 	select {
 	case <-p.sent:
-		_ = p.client.Flush(ctx) // what is still outstanding counts as unacknowledged
 	case <-ctx.Done():
+		return
 	}
+	for p.outstanding() {
+		if !client.Pause(ctx, pollInterval) {
+			return // what is still outstanding counts as unacknowledged
+		}
+	}
+}
+
+// outstanding reports whether the client has a record that it has neither acknowledged nor given up on.
+func (p *producer) outstanding() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return slices.ContainsFunc(p.writes, func(w write) bool { return !w.acked && w.err == nil })
 }
 
 // close abandons the outstanding records.
@@ -175,11 +191,14 @@ func (p *producer) close() {
 }
 
 // result returns every record that was due before the end, including those that a blocked client never accepted.
-func (p *producer) result() []write {
+func (p *producer) result() []write { return p.writesUntil(p.end) }
+
+// writesUntil returns the records so far, and all others that were due before the given time.
+func (p *producer) writesUntil(end time.Duration) []write {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	writes := append([]write{}, p.writes...)
-	for p.due(len(writes)) < p.end {
+	for p.due(len(writes)) < end {
 		writes = append(writes, write{due: p.due(len(writes))})
 	}
 	return writes

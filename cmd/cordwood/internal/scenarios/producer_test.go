@@ -21,8 +21,7 @@ func (c blockedClient) Produce(ctx context.Context, r *kgo.Record, done func(*kg
 	r.Offset = int64(100 + sequence)
 	done(r, harness.Sleep(ctx, time.Until(c.until)))
 }
-func (blockedClient) Flush(context.Context) error { return nil }
-func (blockedClient) Close()                      {}
+func (blockedClient) Close() {}
 
 // produceBlocked runs a schedule of four records against a client that is blocked for a time, and waits a second for them.
 func produceBlocked(t *testing.T, blockedFor time.Duration) (writes []write, caughtUp bool) {
@@ -40,7 +39,8 @@ func TestBlockedProducerKeepsItsSchedule(t *testing.T) {
 	synctest.Test(t, func(t *testing.T) {
 		writes, caughtUp := produceBlocked(t, 25*ms)
 		require.Equal(t, []write{
-			{2 * ms, true, 25 * ms, 100}, {12 * ms, true, 25 * ms, 101}, {22 * ms, true, 25 * ms, 102}, {32 * ms, true, 32 * ms, 103},
+			{due: 2 * ms, acked: true, ackedAt: 25 * ms, offset: 100}, {due: 12 * ms, acked: true, ackedAt: 25 * ms, offset: 101},
+			{due: 22 * ms, acked: true, ackedAt: 25 * ms, offset: 102}, {due: 32 * ms, acked: true, ackedAt: 32 * ms, offset: 103},
 		}, writes)
 		require.True(t, caughtUp)
 	})

@@ -15,24 +15,24 @@ const (
 	fetchBytes  = 4 << 20
 )
 
-// measureLoss reads a topic back and compares it with the acknowledged writes. While that leaves the loss unknown, it retries for the
+// measureLoss reads a partition back and compares it with the acknowledged writes. While that leaves the loss unknown, it retries for the
 // given time.
-func (c *cluster) measureLoss(ctx context.Context, topic string, writes []write, retryFor time.Duration) loss {
+func measureLoss(ctx context.Context, admin *client.Client, p client.TopicPartition, writes []write, retryFor time.Duration) loss {
 	deadline := time.Now().Add(retryFor)
 	for {
-		l := compare(writes, c.readBack(ctx, topic))
+		l := compare(writes, readPartition(ctx, admin, p))
 		if l.known() || time.Now().After(deadline) || !client.Pause(ctx, pollInterval) {
 			return l
 		}
 	}
 }
 
-// readBack reads a topic from its leader, as a consumer would.
-func (c *cluster) readBack(ctx context.Context, topic string) readBack {
+// readPartition reads a partition from its leader, as a consumer would.
+func readPartition(ctx context.Context, admin *client.Client, p client.TopicPartition) readBack {
 	ctx, cancel := context.WithTimeout(ctx, readTimeout)
 	defer cancel()
-	r := readBack{found: map[int]bool{}}
-	r.err = r.fill(ctx, c.admin, topic)
+	r := readBack{partition: p.Partition, found: map[int]bool{}}
+	r.err = r.fill(ctx, admin, p.Topic)
 	return r
 }
 
@@ -41,7 +41,7 @@ func (r *readBack) fill(ctx context.Context, admin *client.Client, topic string)
 	if err != nil {
 		return err
 	}
-	p := topics[0].Partitions[0]
+	p := topics[0].Partitions[r.partition]
 	if !p.Led() {
 		return errors.New("the partition has no leader")
 	}
@@ -52,12 +52,12 @@ func (r *readBack) fill(ctx context.Context, admin *client.Client, topic string)
 	r.logEnd = logEnd
 	// A new leader refuses ListOffsets until it has committed its log, so the high watermark is found by fetching up to it.
 	for r.readEnd < r.logEnd {
-		request := client.ReadRequest{Topic: topic, From: map[int32]int64{0: r.readEnd}, Most: math.MaxInt32, Bytes: fetchBytes}
+		request := client.ReadRequest{Topic: topic, From: map[int32]int64{r.partition: r.readEnd}, Most: math.MaxInt32, Bytes: fetchBytes}
 		read, err := admin.Records(ctx, &request)
 		if err != nil {
 			return err
 		}
-		if read.Next[0] <= r.readEnd {
+		if read.Next[r.partition] <= r.readEnd {
 			break
 		}
 		for _, record := range read.Records {
@@ -65,7 +65,7 @@ func (r *readBack) fill(ctx context.Context, admin *client.Client, topic string)
 				r.found[sequence] = true
 			}
 		}
-		r.readEnd = read.Next[0]
+		r.readEnd = read.Next[r.partition]
 	}
 	return nil
 }

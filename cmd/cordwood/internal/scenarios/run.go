@@ -14,6 +14,7 @@ import (
 	"cordwood/fsm/metadata"
 	"cordwood/integration/harness"
 	"cordwood/integration/torture/nemesis"
+	"cordwood/transport/client"
 )
 
 const (
@@ -259,7 +260,9 @@ func (r *run) result(ctx context.Context) (Result, error) {
 	losses := make([]loss, len(r.variants))
 	var readers sync.WaitGroup
 	for i, v := range r.variants {
-		readers.Go(func() { losses[i] = c.measureLoss(ctx, v.topic(), writes[i], r.finalWait()) })
+		readers.Go(func() {
+			losses[i] = measureLoss(ctx, c.admin, client.TopicPartition{Topic: v.topic()}, writes[i], r.finalWait())
+		})
 	}
 	readers.Wait()
 

@@ -1,0 +1,234 @@
+package scenarios
+
+import (
+	"context"
+	"errors"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"cordwood/fsm/metadata"
+	"cordwood/integration/harness"
+	"cordwood/logstore/vfs"
+	"cordwood/transport/client"
+)
+
+const (
+	// slowFollowerLag is how far the slow follower is behind its leaders.
+	slowFollowerLag = 700 * time.Millisecond
+	// eventTimeout bounds each step of an event. The guarantees allow half a minute to replace a leader whose disk hangs.
+	eventTimeout = 35 * time.Second
+	// movedBytes is the size of a partition when its move begins.
+	movedBytes = 30 << 20
+	// moveThrottle, in bytes per second, stands in for a network. On loopback the copy would end before the log has grown.
+	moveThrottle = 3 << 20
+	// PlantedPause is how long the event Calibration freezes all nodes.
+	PlantedPause = 2 * time.Second
+)
+
+// errUnfinished means that an event began, and the cluster did not complete it in time. Its pauses are still measured.
+var errUnfinished = errors.New("the event did not finish")
+
+// Event is something that happens to a cluster under load.
+type Event struct {
+	Name    string
+	Planned bool // an operation, not a fault
+	// Waits means that most of its time is spent in timeouts. It has a light load, so that several such events can run at once.
+	Waits bool
+	// Portable means that it needs only signals. It also runs with the other clients, and on Kafka.
+	Portable bool
+
+	slowFollower bool
+	diskRules    bool // it needs dev_mode
+	moves        bool // the topic of each rule has one large partition
+	// cause returns when the cluster has reacted. It leaves a fault in place.
+	cause func(*pauseRun, context.Context) error
+}
+
+// Calibration is a pause of known length, which tests the measurement.
+var Calibration = Event{Name: "calibration", cause: (*pauseRun).freezeAll}
+
+// Events returns every event, alone and beside a slow follower, in the order of the report.
+func Events() (all []Event) {
+	for _, e := range []Event{
+		{Name: "restart", Planned: true, Portable: true, cause: (*pauseRun).restart},
+		{Name: "drain", Planned: true, cause: (*pauseRun).drain},
+		{Name: "election", Planned: true, cause: (*pauseRun).elect},
+		{Name: "move", Planned: true, moves: true, cause: (*pauseRun).move},
+		{Name: "rule", Planned: true, cause: (*pauseRun).changeRule},
+		{Name: "durability", Planned: true, cause: (*pauseRun).changeDurability},
+		{Name: "kill", Portable: true, cause: (*pauseRun).kill},
+		{Name: "hung-process", Waits: true, cause: (*pauseRun).hangProcess},
+		{Name: "hung-disk", Waits: true, diskRules: true, cause: (*pauseRun).hangDisk},
+	} {
+		slow := e
+		slow.Name += "-slow"
+		slow.slowFollower = true
+		all = append(all, e, slow)
+	}
+	return all
+}
+
+// RunsOnKafka reports whether the event needs nothing that only Cordwood has.
+func (e Event) RunsOnKafka() bool { return e.Portable && !e.slowFollower }
+
+// restart restarts the three replicas in turn. One of them is the controller.
+func (r *pauseRun) restart(ctx context.Context) error {
+	for _, id := range r.replicas() {
+		if err := r.nodes.Terminate(ctx, id); err != nil {
+			return err
+		}
+		if err := r.nodes.Revive(ctx, id); err != nil {
+			return err
+		}
+		if id == r.slow { // a node forgets its delay
+			if err := r.slowDown(ctx); err != nil {
+				return err
+			}
+		}
+		if err := r.nodes.awaitHealthy(ctx); err != nil {
+			return unfinished(err)
+		}
+	}
+	return nil
+}
+
+// drain drains the target, and then lets it lead again.
+func (r *pauseRun) drain(ctx context.Context) error {
+	node := strconv.Itoa(int(r.target))
+	if err := r.cordwood.command(ctx, "node", "drain", node, "--wait-for", eventTimeout.String()); err != nil {
+		return unfinished(err)
+	}
+	if err := r.awaitReplaced(ctx, r.topicNames()); err != nil {
+		return err
+	}
+	if err := r.cordwood.command(ctx, "node", "drain", node, "--cancel"); err != nil {
+		return err
+	}
+	return unfinished(poll(ctx, eventTimeout, r.checkPreferredLeaders))
+}
+
+// elect moves the target's leaderships in the topics of the rules to a follower that is not slow.
+func (r *pauseRun) elect(ctx context.Context) error {
+	limited, cancel := context.WithTimeout(ctx, eventTimeout)
+	defer cancel()
+	for _, topic := range r.ruleTopics() {
+		for number, replicas := range r.assignment(partitionCount) {
+			if replicas[0] != r.target {
+				continue
+			}
+			if err := r.admin.Elect(limited, client.Election{Topic: topic, Partition: int32(number), To: r.peer}); err != nil {
+				return unfinished(err)
+			}
+		}
+	}
+	return r.awaitReplaced(ctx, r.ruleTopics())
+}
+
+// move replaces both followers of each rule's partition.
+func (r *pauseRun) move(ctx context.Context) error {
+	to := append([]int32{r.target}, r.spares...)
+	limited, cancel := context.WithTimeout(ctx, eventTimeout)
+	defer cancel()
+	for _, topic := range r.ruleTopics() {
+		if err := r.admin.ReassignThrottled(limited, topic, map[int32][]int32{0: to}, moveThrottle, client.ChangeOptions{}); err != nil {
+			return err
+		}
+	}
+	return r.awaitChange(ctx, func(p *client.Partition) bool { return slices.Equal(p.Replicas, to) })
+}
+
+// changeRule gives each rule's topic the other rule.
+func (r *pauseRun) changeRule(ctx context.Context) error {
+	other := map[metadata.CommitRule]metadata.CommitRule{metadata.RuleISR: metadata.RuleQuorum, metadata.RuleQuorum: metadata.RuleISR}
+	wanted := map[string]metadata.CommitRule{}
+	for _, t := range r.topics {
+		if !t.ofRule {
+			continue
+		}
+		wanted[t.name] = other[t.rule]
+		if err := r.alter(ctx, []string{t.name}, metadata.SettingCommitRule, string(other[t.rule])); err != nil {
+			return err
+		}
+	}
+	return r.awaitChange(ctx, func(p *client.Partition) bool { return p.Info.Rule == wanted[p.Topic] })
+}
+
+func (r *pauseRun) changeDurability(ctx context.Context) error {
+	if err := r.alter(ctx, r.ruleTopics(), metadata.SettingCommitDurability, string(metadata.DurabilityDisk)); err != nil {
+		return err
+	}
+	return r.awaitChange(ctx, func(p *client.Partition) bool { return p.Info.Durability == metadata.DurabilityDisk })
+}
+
+func (r *pauseRun) alter(ctx context.Context, topics []string, name, value string) error {
+	ctx, cancel := context.WithTimeout(ctx, eventTimeout)
+	defer cancel()
+	return topicErrors(r.admin.AlterTopics(ctx, topics, []client.Setting{{Name: name, Value: value}}, nil, client.ChangeOptions{}))
+}
+
+func (r *pauseRun) kill(ctx context.Context) error {
+	if err := r.nodes.Kill(r.target); err != nil {
+		return err
+	}
+	return r.awaitReplaced(ctx, r.topicNames())
+}
+
+func (r *pauseRun) hangProcess(ctx context.Context) error {
+	if err := r.cordwood.Node(int(r.target)).Pause(); err != nil {
+		return err
+	}
+	return r.awaitReplaced(ctx, r.topicNames())
+}
+
+// hangDisk blocks every write and fsync of the target for longer than the run lasts.
+func (r *pauseRun) hangDisk(ctx context.Context) error {
+	if err := r.cordwood.Node(int(r.target)).SetRules(vfs.Rule{Op: vfs.OpChange, Delay: vfs.Duration(time.Hour)}); err != nil {
+		return err
+	}
+	return r.awaitReplaced(ctx, r.topicNames())
+}
+
+func (r *pauseRun) freezeAll(ctx context.Context) error {
+	all := []role{leader, firstFollower, secondFollower, spareVoter, controller}
+	if err := r.cordwood.each(all, (*harness.Node).Pause); err != nil {
+		return err
+	}
+	if err := harness.Sleep(ctx, PlantedPause); err != nil {
+		return err
+	}
+	return r.cordwood.each(all, (*harness.Node).Resume)
+}
+
+// awaitReplaced waits until other nodes than the target lead all partitions of the topics.
+func (r *pauseRun) awaitReplaced(ctx context.Context, topics []string) error {
+	return r.awaitPartitions(ctx, topics, func(p *client.Partition) error {
+		if !p.Led() || p.Leader == r.target {
+			return fmt.Errorf("no successor of node %d leads %s/%d", r.target, p.Topic, p.Number)
+		}
+		return nil
+	})
+}
+
+// awaitChange waits until a change has ended in all partitions of the rules' topics.
+func (r *pauseRun) awaitChange(ctx context.Context, changed func(*client.Partition) bool) error {
+	return r.awaitPartitions(ctx, r.ruleTopics(), func(p *client.Partition) error {
+		if !changed(p) || p.Transition != "" {
+			return fmt.Errorf("the change of %s/%d has not ended", p.Topic, p.Number)
+		}
+		return nil
+	})
+}
+
+func (r *pauseRun) awaitPartitions(ctx context.Context, topics []string, check func(*client.Partition) error) error {
+	return unfinished(poll(ctx, eventTimeout, func(ctx context.Context) error { return r.checkPartitions(ctx, topics, check) }))
+}
+
+// unfinished marks the error of a step that the cluster did not complete. It returns nil for nil.
+func unfinished(err error) error {
+	if err == nil {
+		return nil
+	}
+	return fmt.Errorf("%w: %w", errUnfinished, err)
+}

@@ -1,0 +1,111 @@
+package scenarios
+
+import (
+	"context"
+	"errors"
+	"fmt"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+)
+
+// franzPair is a producer and a consumer. Each has a client of its own, because they would otherwise refresh each other's metadata.
+type franzPair struct {
+	*kgo.Client
+	consumer *kgo.Client
+}
+
+func (r *pauseRun) connectFranz(seeds []string, topic string, seen *consumption) (produceClient, error) {
+	return r.newFranzPair(seeds, topic, seen, nil, nil)
+}
+
+func (r *pauseRun) newFranzPair(seeds []string, topic string, seen *consumption, producerOpts, consumerOpts []kgo.Opt) (*franzPair, error) {
+	producer, err := kgo.NewClient(append(producerOpts, kgo.SeedBrokers(seeds...), kgo.DefaultProduceTopic(topic))...)
+	if err != nil {
+		return nil, err
+	}
+	consumer, err := kgo.NewClient(append(consumerOpts, kgo.SeedBrokers(seeds...), kgo.ConsumeTopics(topic))...)
+	if err != nil {
+		producer.Close()
+		return nil, err
+	}
+	r.franzClients = append(r.franzClients, producer, consumer)
+	go consume(consumer, seen)
+	return &franzPair{Client: producer, consumer: consumer}, nil
+}
+
+// consume runs until the client is closed.
+func consume(c *kgo.Client, seen *consumption) {
+	for {
+		fetches := c.PollFetches(context.Background())
+		if fetches.IsClientClosed() {
+			return
+		}
+		fetches.EachError(func(_ string, _ int32, err error) { seen.fail(err) })
+		fetches.EachRecord(func(r *kgo.Record) { seen.deliver(r.Key) })
+	}
+}
+
+func (p *franzPair) Close() {
+	p.Client.Close()
+	p.consumer.Close()
+}
+
+// connectTransactions returns a client that acknowledges a record when its transaction has committed.
+func (r *pauseRun) connectTransactions(seeds []string, topic string, seen *consumption) (produceClient, error) {
+	pair, err := r.newFranzPair(seeds, topic, seen,
+		[]kgo.Opt{kgo.TransactionalID(r.transactionalID)}, []kgo.Opt{kgo.FetchIsolationLevel(kgo.ReadCommitted())})
+	if err != nil {
+		return nil, err
+	}
+	return startCommitter(pair.transact, pair.Close, seen), nil
+}
+
+func (p *franzPair) transact(ctx context.Context, records []*kgo.Record) error {
+	if err := p.BeginTransaction(); err != nil {
+		return err
+	}
+	err := p.ProduceSync(ctx, records...).FirstErr()
+	if err == nil {
+		err = p.EndTransaction(ctx, kgo.TryCommit)
+	}
+	if err != nil {
+		return errors.Join(err, p.EndTransaction(ctx, kgo.TryAbort))
+	}
+	return nil
+}
+
+// connectCommits returns a client that commits the sequence number of each record as an offset of the group.
+func (r *pauseRun) connectCommits(seen *consumption) (produceClient, error) {
+	c, err := kgo.NewClient(kgo.SeedBrokers(r.nodes.Seeds()...))
+	if err != nil {
+		return nil, err
+	}
+	commit := func(ctx context.Context, records []*kgo.Record) error {
+		sequence, _ := sequenceOf(records[len(records)-1].Key)
+		var offsets kadm.Offsets
+		offsets.AddOffset(r.topics[0].name, 0, int64(sequence), -1)
+		return kadm.NewClient(c).CommitAllOffsets(ctx, r.group, offsets)
+	}
+	return startCommitter(commit, c.Close, seen), nil
+}
+
+// countLostCommits returns how many acknowledged commits are beyond the group's offset.
+func (r *pauseRun) countLostCommits(ctx context.Context, writes []write) (lost int, err error) {
+	var offsets kadm.OffsetResponses
+	err = poll(ctx, recoveryTimeout, func(ctx context.Context) (err error) {
+		offsets, err = kadm.NewClient(r.admin.Client).FetchOffsets(ctx, r.group)
+		return errors.Join(err, offsets.Error())
+	})
+	if err != nil {
+		return 0, fmt.Errorf("fetch the offset of group %s: %w", r.group, err)
+	}
+	offset, committed := offsets.Lookup(r.topics[0].name, 0)
+	for sequence, w := range writes {
+		kept := committed && int64(sequence) <= offset.At
+		if w.acked && !kept {
+			lost++
+		}
+	}
+	return lost, nil
+}

@@ -1,0 +1,195 @@
+package scenarios
+
+import (
+	"context"
+	"fmt"
+	"slices"
+	"strconv"
+	"time"
+
+	"github.com/twmb/franz-go/pkg/kadm"
+	"github.com/twmb/franz-go/pkg/kgo"
+
+	"cordwood/fsm/metadata"
+	"cordwood/transport/client"
+)
+
+// Franz names the client that runs in this process.
+const Franz = "franz-go"
+
+// The subjects of streams, besides the names of the commit rules.
+const (
+	Uninvolved    = "uninvolved"
+	OffsetCommits = "offset commits"
+	Transactions  = "transactions"
+)
+
+// The load. Rates are in records per second, of each stream.
+const (
+	partitionCount = 12
+	recordBytes    = 1000
+
+	fullRate  = 1000 // of franz-go under each rule
+	lightRate = 200  // of the other clients, and in events that mostly wait: all share the cores with the nodes
+	probeRate = 20   // of the uninvolved topic, the offset commits and the transactions
+)
+
+// pauseTopic is a topic with one stream.
+type pauseTopic struct {
+	Stream
+	name       string
+	rule       metadata.CommitRule
+	ofRule     bool // the stream's subject is the rule
+	assignment [][]int32
+	rate       int
+	connect    func(seeds []string, topic string, c *consumption) (produceClient, error)
+}
+
+// assignment places partitions on the replicas in every order, so that each node leads, and each follower comes first somewhere.
+// The target leads partition 0.
+func (s *site) assignment(partitions int) (all [][]int32) {
+	t, p, l := s.target, s.peer, s.slow
+	orders := [][]int32{{t, l, p}, {p, t, l}, {l, p, t}, {t, p, l}, {p, l, t}, {l, t, p}}
+	for i := range partitions {
+		all = append(all, orders[i%len(orders)])
+	}
+	return all
+}
+
+// planTopics returns the topics of the event.
+func (r *pauseRun) planTopics() (topics []pauseTopic) {
+	rules := []metadata.CommitRule{metadata.RuleISR, metadata.RuleQuorum}
+	if r.cordwood == nil {
+		rules = rules[:1]
+	}
+	for _, rule := range rules {
+		t := pauseTopic{Stream: Stream{Client: Franz, Subject: string(rule)}, name: string(rule), rule: rule, ofRule: true,
+			assignment: r.assignment(partitionCount), rate: fullRate, connect: r.connectFranz}
+		if r.Waits {
+			t.rate = lightRate
+		}
+		if r.moves {
+			t.assignment = r.assignment(1)
+		}
+		topics = append(topics, t)
+		if !r.Portable {
+			continue
+		}
+		for _, relay := range r.opt.Relays {
+			t.Client = relay.Client
+			t.name = string(rule) + "-" + relay.Client
+			t.rate = lightRate
+			t.connect = relay.connect
+			topics = append(topics, t)
+		}
+	}
+	if len(r.spares) > 0 {
+		topics = append(topics, pauseTopic{Stream: Stream{Client: Franz, Subject: Uninvolved}, name: "uninvolved", rule: metadata.RuleISR,
+			assignment: [][]int32{r.spares}, rate: probeRate, connect: r.connectFranz})
+	}
+	return append(topics, pauseTopic{Stream: Stream{Client: Franz, Subject: Transactions}, name: "transactions", rule: metadata.RuleISR,
+		assignment: r.assignment(1), rate: probeRate, connect: r.connectTransactions})
+}
+
+func (r *pauseRun) topicNames() (names []string) {
+	for _, t := range r.topics {
+		names = append(names, t.name)
+	}
+	return names
+}
+
+// ruleTopics returns the topics to which an operation on topics applies.
+func (r *pauseRun) ruleTopics() (names []string) {
+	for _, t := range r.topics {
+		if t.ofRule {
+			names = append(names, t.name)
+		}
+	}
+	return names
+}
+
+func (r *pauseRun) createTopics(ctx context.Context) error {
+	var topics []client.NewTopic
+	for _, t := range r.topics {
+		settings := []client.Setting{{Name: metadata.SettingMinISR, Value: "2"}}
+		if r.cordwood != nil {
+			settings = append(settings, client.Setting{Name: metadata.SettingCommitRule, Value: string(t.rule)})
+		}
+		topics = append(topics, client.NewTopic{Name: t.name, Partitions: -1, Replication: -1, Assignment: t.assignment, Settings: settings})
+	}
+	return topicErrors(r.admin.CreateTopics(ctx, topics, client.ChangeOptions{}))
+}
+
+// fill writes movedBytes of unmeasured records to each rule's topic.
+func (r *pauseRun) fill(ctx context.Context) error {
+	c, err := kgo.NewClient(kgo.SeedBrokers(r.nodes.Seeds()...), kgo.ProducerBatchCompression(kgo.NoCompression()))
+	if err != nil {
+		return err
+	}
+	defer c.Close()
+	stop := context.AfterFunc(ctx, c.Close) // ProduceSync ignores ctx once a record is in flight
+	defer stop()
+	value := make([]byte, recordBytes)
+	var records []*kgo.Record
+	for _, topic := range r.ruleTopics() {
+		for range movedBytes / len(value) {
+			records = append(records, &kgo.Record{Topic: topic, Value: value})
+		}
+	}
+	return c.ProduceSync(ctx, records...).FirstErr()
+}
+
+// findCoordinated returns a group id or a transactional id whose coordinator is the target. The first call creates the internal topic.
+func (r *pauseRun) findCoordinated(ctx context.Context, find func(context.Context, ...string) kadm.FindCoordinatorResponses) (string, error) {
+	ids := make([]string, metadata.InternalPartitions)
+	for i := range ids {
+		ids[i] = "pauses-" + strconv.Itoa(i)
+	}
+	var found string
+	err := poll(ctx, setupTimeout, func(ctx context.Context) error {
+		responses := find(ctx, ids...).Sorted()
+		at := slices.IndexFunc(responses, func(c kadm.FindCoordinatorResponse) bool { return c.Err == nil && c.NodeID == r.target })
+		if at < 0 {
+			return fmt.Errorf("node %d coordinates none of %d ids", r.target, len(ids))
+		}
+		found = responses[at].Name
+		return nil
+	})
+	return found, err
+}
+
+// startStreams starts the clients of every topic, and the offset commits.
+func (r *pauseRun) startStreams(ctx context.Context) error {
+	r.origin = time.Now()
+	for _, t := range r.topics {
+		s := newStream(t.Stream, r.origin)
+		c, err := t.connect(r.nodes.Seeds(), t.name, s.consumption)
+		if err != nil {
+			return err
+		}
+		s.countLost = func(ctx context.Context, writes []write) (int, error) { return r.countLostRecords(ctx, t, writes) }
+		s.start(ctx, c, t.rate)
+		r.streams = append(r.streams, s)
+	}
+	s := newStream(Stream{Client: Franz, Subject: OffsetCommits}, r.origin)
+	c, err := r.connectCommits(s.consumption)
+	if err != nil {
+		return err
+	}
+	s.countLost = r.countLostCommits
+	s.start(ctx, c, probeRate)
+	r.streams = append(r.streams, s)
+	return nil
+}
+
+// countLostRecords reads a topic back. An error means that the number is unknown.
+func (r *pauseRun) countLostRecords(ctx context.Context, t pauseTopic, writes []write) (lost int, err error) {
+	for number := range t.assignment {
+		l := measureLoss(ctx, r.admin, client.TopicPartition{Topic: t.name, Partition: int32(number)}, writes, recoveryTimeout)
+		if !l.known() {
+			return 0, fmt.Errorf("read %s/%d back: %s", t.name, number, l.reason)
+		}
+		lost += len(l.lost)
+	}
+	return lost, nil
+}
