@@ -31,7 +31,8 @@ type proxy struct {
 	conns map[*net.TCPConn]int // senders of the open connections
 }
 
-// accept serves connections until the listener is closed.
+// accept serves connections until the listener is closed. It identifies one sender at a time: that can be slow and cannot be cancelled, so
+// a backlog must stay in the listener's queue, which Close discards.
 func (r *proxy) accept(l net.Listener) {
 	for {
 		c, err := l.Accept()
@@ -48,20 +49,21 @@ func (r *proxy) accept(l net.Listener) {
 		if !r.e.track(in) {
 			return
 		}
+		from, ok := r.e.opt.Source("tcp", addrPort(in.RemoteAddr()), addrPort(in.LocalAddr()))
+		if !ok {
+			_ = in.SetLinger(0)
+			r.e.untrack(in)
+			continue
+		}
 		r.e.loops.Go(func() {
 			defer r.e.untrack(in)
-			r.forwardConn(in)
+			r.forwardConn(in, from)
 		})
 	}
 }
 
-// forwardConn forwards one connection until both directions have ended.
-func (r *proxy) forwardConn(in *net.TCPConn) {
-	from, ok := r.e.opt.Source("tcp", addrPort(in.RemoteAddr()), addrPort(in.LocalAddr()))
-	if !ok {
-		_ = in.SetLinger(0)
-		return
-	}
+// forwardConn forwards one connection from a node until both directions have ended.
+func (r *proxy) forwardConn(in *net.TCPConn, from int) {
 	gate, ok := r.admit(in, from)
 	if !ok {
 		_ = in.SetLinger(0)

@@ -2,8 +2,12 @@ package harness
 
 import (
 	"encoding/binary"
+	"errors"
+	"io/fs"
+	"net"
 	"net/netip"
 	"os"
+	"sync"
 	"time"
 
 	"golang.org/x/sys/unix"
@@ -17,9 +21,29 @@ type diagSocketID struct {
 	Cookie                uint64
 }
 
-// socketInode looks up one IPv4 TCP socket in constant time. The inode is 0 if its process has closed it. ok is false if there is no
-// such socket, or the kernel lacks sock_diag.
+// socketInode looks up one IPv4 TCP connection in constant time. The inode is 0 if the connection was closed or reset. ok is false if
+// the kernel cannot tell.
 func socketInode(local, remote netip.AddrPort) (inode uint32, ok bool) {
+	inode, err := querySocket(local, remote)
+	if errors.Is(err, fs.ErrNotExist) {
+		return 0, hasSockDiag()
+	}
+	return inode, err == nil
+}
+
+// hasSockDiag looks up a socket that is known to exist, because a kernel without sock_diag for TCP reports every socket as missing.
+var hasSockDiag = sync.OnceValue(func() bool {
+	l, err := net.Listen("tcp4", "127.0.0.1:0")
+	if err != nil {
+		return false
+	}
+	defer func() { _ = l.Close() }()
+	_, err = querySocket(addrPort(l.Addr()), netip.AddrPort{})
+	return err == nil
+})
+
+// querySocket returns the inode of a socket, or fs.ErrNotExist. The remote address of a listener is zero.
+func querySocket(local, remote netip.AddrPort) (inode uint32, err error) {
 	id := diagSocketID{Cookie: ^uint64(0)} // any cookie
 	binary.BigEndian.PutUint16(id.LocalPort[:], local.Port())
 	binary.BigEndian.PutUint16(id.RemotePort[:], remote.Port())
@@ -34,20 +58,31 @@ func socketInode(local, remote netip.AddrPort) (inode uint32, ok bool) {
 	req.NlMsghdr = unix.NlMsghdr{Len: uint32(binary.Size(req)), Type: unix.SOCK_DIAG_BY_FAMILY, Flags: unix.NLM_F_REQUEST}
 	var resp struct { // inet_diag_msg
 		unix.NlMsghdr
-		_     [4]byte
+		Errno int32 // negative; only in an NLMSG_ERROR
 		ID    diagSocketID
 		_     [16]byte
 		Inode uint32
 	}
 	fd, err := unix.Socket(unix.AF_NETLINK, unix.SOCK_DGRAM|unix.SOCK_CLOEXEC|unix.SOCK_NONBLOCK, unix.NETLINK_SOCK_DIAG)
 	if err != nil {
-		return 0, false
+		return 0, err
 	}
 	f := os.NewFile(uintptr(fd), "sock_diag")
 	defer func() { _ = f.Close() }()
-	if f.SetDeadline(time.Now().Add(time.Second)) != nil ||
-		binary.Write(f, binary.NativeEndian, req) != nil || binary.Read(f, binary.NativeEndian, &resp) != nil {
-		return 0, false
+	if err := f.SetDeadline(time.Now().Add(time.Second)); err != nil {
+		return 0, err
 	}
-	return resp.Inode, resp.Type == unix.SOCK_DIAG_BY_FAMILY && resp.ID.RemotePort == id.RemotePort
+	if err := binary.Write(f, binary.NativeEndian, req); err != nil {
+		return 0, err
+	}
+	if err := binary.Read(f, binary.NativeEndian, &resp); err != nil {
+		return 0, err
+	}
+	switch {
+	case resp.Type != unix.SOCK_DIAG_BY_FAMILY:
+		return 0, unix.Errno(-resp.Errno)
+	case resp.ID.RemotePort != id.RemotePort: // the kernel fell back to a listener on the local port
+		return 0, fs.ErrNotExist
+	}
+	return resp.Inode, nil
 }

@@ -23,6 +23,13 @@ func TestSocketLookupAgreesWithProc(t *testing.T) {
 	want, err := scanSockets(local.Port(), remote.Port())
 	require.NoError(t, err)
 	require.Equal(t, want, fmt.Sprintf("socket:[%d]", inode))
-	_, ok = socketInode(local, local)
-	require.False(t, ok)
+
+	require.NoError(t, c.(*net.TCPConn).SetLinger(0))
+	require.NoError(t, c.Close())
+	inode, ok = socketInode(local, remote)
+	require.True(t, ok, "a connection that was reset must not cost a scan of all sockets")
+	require.Zero(t, inode)
+	inode, ok = socketInode(remote, local)
+	require.True(t, ok)
+	require.Zero(t, inode, "the listener on that port is not the connection")
 }
