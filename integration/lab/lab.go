@@ -27,6 +27,11 @@ const (
 	metadataTimeout = 200 * time.Millisecond // per node
 	// requestTimeoutOverhead is how long clients wait for an unresponsive node. Kafka's default of 30 s would dominate the demo.
 	requestTimeoutOverhead = time.Second
+	// metadataMaxAge is how often clients refresh their metadata. A paused leader sends no error that would make them.
+	metadataMaxAge = 500 * time.Millisecond
+	// produceTimeout must outlast an election. After a timeout, franz-go dials the paused node twice for each request that was in
+	// flight, and a metadata request that happens to go to that node waits behind them all.
+	produceTimeout = 10 * time.Second
 )
 
 // State is what the page shows.
@@ -105,7 +110,9 @@ func Open(ctx context.Context, c *harness.Cluster, admin *client.Client, dir str
 	}
 	l.writer, err = workload.StartWriter(workload.WriterOptions{
 		Seeds: c.Bootstrap(), Topic: topic, Tag: topic, File: filepath.Join(dir, "lab.acked"), Rate: rate, Size: 100, Ahead: maxInFlight,
-		Client: []kgo.Opt{kgo.ProduceRequestTimeout(2 * time.Second), kgo.RequestTimeoutOverhead(requestTimeoutOverhead)},
+		Client: []kgo.Opt{
+			kgo.ProduceRequestTimeout(produceTimeout), kgo.RequestTimeoutOverhead(requestTimeoutOverhead), kgo.MetadataMaxAge(metadataMaxAge),
+		},
 		Acked: func(_ int32, offset int64, id string, latency time.Duration) {
 			l.verifier.acknowledged(offset, id, latency)
 		},

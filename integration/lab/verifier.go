@@ -90,6 +90,7 @@ func (w *verifier) consume(ctx context.Context, seeds []string, topic string) er
 		kgo.SeedBrokers(seeds...), kgo.ConsumeTopics(topic), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.MetadataMinAge(50*time.Millisecond), kgo.RetryBackoffFn(func(int) time.Duration { return 20 * time.Millisecond }),
 		kgo.DialTimeout(time.Second), kgo.FetchMaxWait(100*time.Millisecond), kgo.RequestTimeoutOverhead(requestTimeoutOverhead),
+		kgo.MetadataMaxAge(metadataMaxAge),
 	)
 	if err != nil {
 		return err
