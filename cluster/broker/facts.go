@@ -24,6 +24,7 @@ func (b *Broker) facts() dialect.NodeFacts {
 	f.Clock = b.clock.Status().Facts()
 	f.WeakOffsets = b.weakOffsets(image)
 	f.Writes = b.writeFacts()
+	f.Writes.AcksAll = acksAllFacts(b.replicas.RejectingAcksAll(), image)
 	f.Mirrors = b.mirrorFacts()
 	f.Tier = b.tierFacts()
 	if f.Tier != nil {

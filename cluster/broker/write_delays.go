@@ -129,10 +129,10 @@ func (b *Broker) writeFacts() dialect.WriteFacts {
 	return f
 }
 
-// writeMetrics exports writeFacts.
+// writeMetrics exports writeFacts, and the rejections of acks=all.
 type writeMetrics struct {
-	b                                        *Broker
-	unreachable, disk, followers, rejections *prometheus.Desc
+	b                                                 *Broker
+	unreachable, disk, followers, rejections, acksAll *prometheus.Desc
 }
 
 func newWriteMetrics(b *Broker) *writeMetrics {
@@ -147,12 +147,15 @@ func newWriteMetrics(b *Broker) *writeMetrics {
 		rejections: prometheus.NewDesc("cordwood_write_rejecting_partitions",
 			"Partitions that this node leads and in which it rejects even acks=1: it is isolated, or followers do not fetch (no_fetches).",
 			[]string{"reason"}, nil),
+		acksAll: prometheus.NewDesc("cordwood_acks_all_rejecting_partitions",
+			"Partitions in which this leader rejects acks=all: not_enough_replicas (also for min.acks), records_missing or isolated.",
+			[]string{"reason"}, nil),
 	}
 }
 
 // Describe implements prometheus.Collector.
 func (m *writeMetrics) Describe(ch chan<- *prometheus.Desc) {
-	for _, d := range []*prometheus.Desc{m.unreachable, m.disk, m.followers, m.rejections} {
+	for _, d := range []*prometheus.Desc{m.unreachable, m.disk, m.followers, m.rejections, m.acksAll} {
 		ch <- d
 	}
 }
@@ -169,6 +172,9 @@ func (m *writeMetrics) Collect(ch chan<- prometheus.Metric) {
 	set(m.disk, float64(f.SlowDisk)/1000)
 	set(m.rejections, float64(f.Isolated), "isolated")
 	set(m.rejections, float64(f.NotFetched), "no_fetches")
+	for reason, partitions := range countByReason(m.b.replicas.RejectingAcksAll()) {
+		set(m.acksAll, float64(partitions), reason)
+	}
 	for peer := range m.b.controller.Image().Brokers() {
 		if peer.ID == m.b.cfg.Node.ID || peer.Fenced {
 			continue

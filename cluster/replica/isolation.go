@@ -1,6 +1,7 @@
 package replica
 
 import (
+	"errors"
 	"maps"
 	"slices"
 	"time"
@@ -63,6 +64,28 @@ func (m *Manager) RejectingWrites() (isolated, notFetched int) {
 	return isolated, notFetched
 }
 
+// RejectingAcksAll returns the partitions in which this node, as leader, would reject a write with acks=all for the state of its
+// replicas, each with the producer's error. The topic's min.acks applies.
+func (m *Manager) RejectingAcksAll() map[record.PartitionID]error {
+	rejecting := map[record.PartitionID]error{}
+	for _, p := range m.unsorted() {
+		if err := p.acksAllRejection(); err != nil {
+			rejecting[p.id] = err
+		}
+	}
+	return rejecting
+}
+
+// acksAllRejection is the rejection of a write with acks=all, or nil if this replica does not lead.
+func (p *Partition) acksAllRejection() error {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	if p.leader == nil {
+		return nil
+	}
+	return p.rejection(p.minAcks.applyTo(partition.AcksOf(partition.AcksAll)), p.node.now())
+}
+
 func (m *Manager) sessionExpired() bool { return m.expiredAt.Load() != nil }
 
 // isolatedWrites reports whether Options.IsolatedWrites is set and the clients have been redirected.
@@ -93,18 +116,26 @@ func (p *Partition) isolated() bool {
 // mayAppend returns the reason why the leader must not append a batch. A coordinator never gets ErrNotLeader from an isolated leader:
 // it would discard its state, which it cannot load again while the log is uncommitted. The caller holds mu and leads.
 func (p *Partition) mayAppend(acks partition.Acks, coordinator bool, now time.Time) error {
+	err := p.rejection(acks, now)
+	isolated := errors.Is(err, partition.ErrNotLeader)
 	switch {
-	case !p.isolated() || acks.LeaderOnly() && p.acceptsIsolatedWrites():
-		p.refreshLastFetch(p.leader)
-		err := p.leader.Admit(acks, p.node.brokers(), now)
-		if err != nil {
-			p.apply(p.leader.OnRejected(p.node.brokers(), p.log, now))
-		}
-		return err
-	case coordinator:
+	case isolated && coordinator:
 		return partition.ErrNotEnoughReplicas
+	case err != nil && !isolated:
+		p.apply(p.leader.OnRejected(p.node.brokers(), p.log, now))
 	}
-	return partition.ErrNotLeader
+	return err
+}
+
+// rejection returns the error for a write that arrives now: ErrNotLeader from an isolated leader, else the result of Admit. It changes
+// neither the ISR nor anything that a later write sees, so monitoring may call it. The caller holds mu and leads.
+func (p *Partition) rejection(acks partition.Acks, now time.Time) error {
+	exempt := acks.LeaderOnly() && p.acceptsIsolatedWrites()
+	if p.isolated() && !exempt {
+		return partition.ErrNotLeader
+	}
+	p.refreshLastFetch(p.leader)
+	return p.leader.Admit(acks, p.node.brokers(), now)
 }
 
 // readableEnd returns the offset up to which a consumer may read. The caller holds mu and leads.

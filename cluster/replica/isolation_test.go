@@ -55,6 +55,7 @@ func TestIsolatedLeaderRedirectsClients(t *testing.T) {
 
 			leader.m.SetSessionExpired(true)
 			require.True(t, leader.m.Isolated(id))
+			require.Equal(t, map[record.PartitionID]error{id: partition.ErrNotLeader}, leader.m.RejectingAcksAll())
 			require.Equal(t, partition.ErrTimedOut, mustRespond(t, waiting).Err, "the batch is in the log")
 			for _, acks := range []int16{partition.AcksNone, 1, partition.AcksAll} {
 				require.Equal(t, partition.ProduceResult{Err: partition.ErrNotLeader, BaseOffset: -1, AppendTime: -1, LogStart: -1, Leader: -1,
@@ -150,6 +151,21 @@ func TestOnlyReplaceableLeaderIsIsolated(t *testing.T) {
 			w.nodes[1].m.SetSessionExpired(true)
 			require.Equal(t, c.isolated, w.nodes[1].m.Isolated(id))
 			require.Equal(t, c.isolated, mustRespond(t, w.nodes[1].produce(1, newBatch(2))).Err != nil)
+		})
+	}
+}
+
+func TestRejectingAcksAllIsWhatAProducerGets(t *testing.T) {
+	for _, rule := range []metadata.CommitRule{metadata.RuleISR, metadata.RuleQuorum} {
+		t.Run(string(rule), func(t *testing.T) {
+			w, id, _ := replicated(t, rule, 2, 1, 2, 3)
+			leader := w.nodes[1]
+			require.Empty(t, leader.m.RejectingAcksAll())
+
+			w.now = w.now.Add(2 * leader.m.opt.LagMax)
+			require.Equal(t, map[record.PartitionID]error{id: partition.ErrNotEnoughReplicas}, leader.m.RejectingAcksAll())
+			require.Empty(t, w.nodes[2].m.RejectingAcksAll(), "a follower has no verdict")
+			require.Equal(t, partition.ErrNotEnoughReplicas, mustRespond(t, leader.produce(partition.AcksAll, newBatch(2))).Err)
 		})
 	}
 }

@@ -346,7 +346,7 @@ func (r *alertRun) nodeFailures() {
 	require.NoError(t, n.Kill())
 	r.fires("NodeDown", "instance", n.HTTP)
 	r.fires("NodeFenced", "broker", "3")
-	for _, name := range []string{"PartitionsOffline", "UnderMinISR", "UnderReplicated", "ProduceErrors"} {
+	for _, name := range []string{"PartitionsOffline", "UnderMinISR", "AcksAllRejected", "UnderReplicated", "ProduceErrors"} {
 		r.fires(name, "job", mainJob)
 	}
 	stopWriting()

@@ -3,6 +3,7 @@ package console
 import (
 	"context"
 	"errors"
+	"slices"
 	"sync"
 	"time"
 
@@ -147,6 +148,7 @@ type snapshot struct {
 	nodeStatus []client.NodeFacts
 	health     *client.Health
 	counts     counts
+	rejecting  map[string][]int32 // by topic, the sorted partitions that health reports with too few replicas for acks=all
 	// stopImpact lazily computes the effect of stopping each node.
 	stopImpact func() map[int32]*client.Leaving
 }
@@ -176,15 +178,41 @@ func (a *session) loadSnapshot(ctx context.Context) (*snapshot, error) {
 			p.topicsAt, p.view, p.counts = p.at, &client.View{Cluster: *cluster, Topics: topics}, countPartitions(topics)
 			p.stopImpact = lazyStopImpact(p.view)
 		}
-		p.nodeStatus, _ = a.nodeStatus.get(ctx, nodeStatusMaxAge, func(ctx context.Context, _ []client.NodeFacts) ([]client.NodeFacts, error) {
+		statusMaxAge := nodeStatusMaxAge
+		if last != nil && last.counts != p.counts { // the leaders' verdicts on acks=all may have changed with the ISRs
+			statusMaxAge = 0
+		}
+		p.nodeStatus, _ = a.nodeStatus.get(ctx, statusMaxAge, func(ctx context.Context, _ []client.NodeFacts) ([]client.NodeFacts, error) {
 			return a.client.NodeFacts(ctx, cluster.Nodes), nil
 		})
 		fenced, _ := a.fenced.get(ctx, nodeStatusMaxAge, func(ctx context.Context, _ []client.NodeFacts) ([]client.NodeFacts, error) {
 			return a.client.FencedFacts(ctx, cluster.Nodes), nil
 		})
 		p.health, err = a.client.HealthWithFenced(ctx, p.view, p.nodeStatus, fenced)
-		return p, err
+		if err != nil {
+			return nil, err
+		}
+		p.rejecting = rejectingPartitions(p.health)
+		return p, nil
 	})
+}
+
+func rejectingPartitions(h *client.Health) map[string][]int32 {
+	rejecting := map[string][]int32{}
+	for _, r := range h.Reasons {
+		if r.Kind != client.UnderMinISR {
+			continue
+		}
+		for _, at := range r.Partitions {
+			rejecting[at.Topic] = append(rejecting[at.Topic], at.Partition)
+		}
+	}
+	return rejecting
+}
+
+func (p *snapshot) rejectsAcksAll(topic string, partition int32) bool {
+	_, found := slices.BinarySearch(p.rejecting[topic], partition)
+	return found
 }
 
 func lazyStopImpact(v *client.View) func() map[int32]*client.Leaving {

@@ -80,7 +80,17 @@ func serveSurvival(q *apiRequest) (any, error) {
 	if err != nil {
 		return nil, err
 	}
-	return survival(&all[0], down, q.param("power") == "true"), nil
+	p, err := q.loadTopics(q)
+	if err != nil {
+		return nil, err
+	}
+	out := survival(&all[0], down, q.param("power") == "true")
+	// The assessment takes a live replica for one that keeps up. Only the leader knows better.
+	if p.rejectsAcksAll(all[0].Topic, all[0].Partition) && out.Level != levelCritical {
+		out.Level, out.Title = levelCritical, "The leader rejects acks=all: too few replicas keep up"
+		out.Text = "Start the nodes that are down, and check the disks and links of the replicas that lag."
+	}
+	return out, nil
 }
 
 // survival assesses a partition assuming that the nodes in down crash or, with power, lose power.

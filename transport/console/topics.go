@@ -38,25 +38,27 @@ func serveTopics(q *apiRequest) (any, error) {
 	}
 	out := &Topics{Revision: p.index, Topics: make([]TopicRow, 0, len(p.view.Topics))}
 	for i := range p.view.Topics {
-		out.Topics = append(out.Topics, rowOf(&p.view.Topics[i]))
+		out.Topics = append(out.Topics, p.rowOf(&p.view.Topics[i]))
 	}
 	return out, nil
 }
 
-func rowOf(t *client.Topic) TopicRow {
+func (p *snapshot) rowOf(t *client.Topic) TopicRow {
 	r := TopicRow{Name: t.Name, Internal: t.Internal, Partitions: len(t.Partitions), Level: levelOK}
 	worst := -1
 	for i := range t.Partitions {
-		p := &t.Partitions[i]
+		x := &t.Partitions[i]
 		if i == 0 {
-			r.Rule, r.Durability = commitConfig(&p.Info)
+			r.Rule, r.Durability = commitConfig(&x.Info)
 		}
-		replicas, inSync := len(p.Present()), len(p.InSync())
+		replicas, inSync := len(x.Present()), len(x.InSync())
 		level, status, rank := levelOK, fmt.Sprintf("%d of %d", inSync, replicas), 0
 		switch {
-		case !p.Led():
-			level, status, inSync, rank = levelCritical, "offline", 0, 3
-		case hasSingleISR(p):
+		case !x.Led():
+			level, status, inSync, rank = levelCritical, "offline", 0, 4
+		case p.rejectsAcksAll(t.Name, x.Number):
+			level, status, rank = levelCritical, "rejects acks=all", 3
+		case hasSingleISR(x):
 			level, status, rank = levelRisk, "one in-sync replica", 2
 		case inSync < replicas:
 			level, rank = levelInfo, 1
@@ -158,8 +160,12 @@ func serveTopic(q *apiRequest) (any, error) {
 	if err != nil {
 		return nil, err
 	}
+	p, err := q.loadTopics(q)
+	if err != nil {
+		return nil, err
+	}
 	t := &topics[0]
-	out := &Topic{TopicRow: rowOf(t), Rate: q.opt.Meter.Now().Rates[t.Name], ReadOnly: t.ReadOnly,
+	out := &Topic{TopicRow: p.rowOf(t), Rate: q.opt.Meter.Now().Rates[t.Name], ReadOnly: t.ReadOnly,
 		Promise: []string{}, Partitions: []Partition{}}
 	if t.Promise != nil {
 		out.Promise = t.Promise.Lines()

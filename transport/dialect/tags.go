@@ -166,7 +166,7 @@ var fields = []privateField{
 		"request: a flag, or `now` for the time alone; response, JSON: the node's clock and its check, its uptime, its file descriptors, " +
 			"when its disk counts as full, " +
 			"whether it is drained, its damaged and quarantined replicas, recent losses, long transactions, weak offsets configs, " +
-			"damaged ranges, set-aside files, the age of its scrubs"},
+			"damaged ranges, set-aside files, the age of its scrubs, the partitions in which it rejects acks=all"},
 
 	{TagElectReplica, "ElectLeaders", "request", "",
 		"node that should lead, int32; absent: the preferred replica or, unclean, the most complete one"},

@@ -9,6 +9,14 @@ type WriteFacts struct {
 	// Partitions that it leads and in which it rejects even acks=1: as an isolated leader, and for lack of fetches.
 	Isolated   int `json:"isolated,omitempty"`
 	NotFetched int `json:"notFetched,omitempty"`
+
+	AcksAll *AcksAllFacts `json:"acksAll,omitempty"` // absent from earlier releases, whose verdict is unknown
+}
+
+// AcksAllFacts names the partitions that a node leads and in which it rejects writes with acks=all. Its size is bounded.
+type AcksAllFacts struct {
+	Rejecting map[string][]int32 `json:"rejecting,omitempty"` // partitions by topic
+	Unlisted  int                `json:"unlisted,omitempty"`  // how many more there are
 }
 
 // SlowFollower is a node for which a leader's commits keep waiting.

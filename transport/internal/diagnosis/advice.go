@@ -68,7 +68,7 @@ var advice = map[string]Advice{
 		"Produce and fetch requests fail until the nodes that host their replicas return.",
 		"start the nodes that they wait for; if those are lost, cordwood partition elect-all --without NODES goes on without them",
 		"cordwood topic list --offline", "runbooks.md#offline-partitions"},
-	UnderMinISR: {LevelCritical, "partition", "below min.insync.replicas or min.acks",
+	UnderMinISR: {LevelCritical, "partition", "with too few replicas for acks=all",
 		"Writes with acks=all are rejected. Consumers can still read, but after a crash of the leader the newest records wait for a follower.",
 		"start the missing replicas' nodes; cordwood topic describe TOPIC shows which replicas lag",
 		"cordwood topic list --under-replicated", "runbooks.md#under-min-isr"},

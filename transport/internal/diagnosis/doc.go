@@ -12,7 +12,7 @@
 //	View                            View.Leaving (drain.go)                cordwood node drain
 //	GroupDiagnosis                  its Evaluate (why*.go, share_why.go)   cordwood group why
 //
-// advice.go says for each health reason what it means and what to do.
+// acks_all.go takes the verdict on acks=all from the leaders. advice.go says for each health reason what it means and what to do.
 //
 // Missing evidence gives "unknown", never "ok": a value that could not be fetched is -1 or absent, and the rule that needs it says so.
 //

@@ -27,6 +27,7 @@ type Reason struct {
 	// Nodes are the nodes at fault, sorted; both ends if it is a link. It is empty if the evidence points to none.
 	Nodes []int32 `json:"nodes,omitempty"`
 	// Partitions has the partition of each detail, for reasons about leaders, ISRs and lost records. Otherwise it is empty.
+	// Details that only count further partitions come last, and have no entry.
 	Partitions []TopicPartition `json:"-"`
 }
 
@@ -114,7 +115,7 @@ func hasFacts(facts []NodeFacts, node int32) bool {
 
 // JudgeHealth applies every health rule. fenced are the facts of the fenced nodes that respond.
 func JudgeHealth(v *View, facts, fenced []NodeFacts) *Health {
-	h := evaluateHealth(&v.Cluster, v.Topics)
+	h := evaluateHealth(&v.Cluster, v.Topics, verdictsOf(facts))
 	h.addLosses(v.Topics, facts)
 	h.add(TopicsHidden, v.hiddenDetails(v.Nodes...)...)
 	h.addTransactions(facts)
@@ -249,7 +250,7 @@ func (t *Topic) HasUnderReplicated() bool {
 }
 
 // evaluateHealth applies the cluster health rules. On Apache Kafka, topics with an under-replicated partition need their settings.
-func evaluateHealth(cluster *Cluster, topics []Topic) *Health {
+func evaluateHealth(cluster *Cluster, topics []Topic, verdicts acksAllVerdicts) *Health {
 	h := &Health{Reasons: []Reason{}}
 	if cluster.Controller < 0 {
 		h.add(NoController, cluster.NoControllerReason())
@@ -264,6 +265,7 @@ func evaluateHealth(cluster *Cluster, topics []Topic) *Health {
 			down = append(down, n.ID)
 		}
 	}
+	estimated := map[int32]int{}
 	for i := range topics {
 		minISR := topics[i].MinISR()
 		for j := range topics[i].Partitions {
@@ -276,16 +278,21 @@ func evaluateHealth(cluster *Cluster, topics []Topic) *Health {
 				missing.addPartition(p, fmt.Sprintf("%s: node %d has committed records from %d to %d that %s lacks; acks=all is refused",
 					p, m.Replica, m.From, m.End, leader))
 			}
+			tooFew := verdicts.tooFewReplicas(p, minISR)
 			switch {
 			case !p.Led():
 				offline.addPartition(p, p.String()+" has no leader"+p.waitNote())
-			case p.underMinISR(minISR) != "":
-				underMin.addPartition(p, p.underMinISR(minISR))
+			case tooFew != "":
+				underMin.addPartition(p, tooFew)
+				if !verdicts.listed(p) {
+					estimated[p.Leader]++
+				}
 			case p.UnderReplicated():
 				under.addPartition(p, fmt.Sprintf("%s: in sync %s of %s", p, IDList(p.InSync()), IDList(p.Present())))
 			}
 		}
 	}
+	verdicts.addUnlisted(&underMin, cluster.Nodes, estimated)
 	h.add(NodeDown, nodes...)
 	h.blame(NodeDown, down...)
 	h.Reasons = append(h.Reasons, nonEmpty(offline, missing, underMin, under)...)
@@ -293,8 +300,8 @@ func evaluateHealth(cluster *Cluster, topics []Topic) *Health {
 	return h
 }
 
-// underMinISR says why a partition with a leader cannot acknowledge acks=all, or returns "" if it can. minISR is its topic's, for nodes
-// that do not report the partition's.
+// underMinISR says why the metadata rules out that a partition with a leader acknowledges acks=all, or returns "". minISR is its topic's,
+// for nodes that do not report the partition's.
 func (p *Partition) underMinISR(minISR int) string {
 	if p.Info.MinISR > 0 {
 		minISR = int(p.Info.MinISR)

@@ -57,7 +57,7 @@ func TestHealthNamesEveryReason(t *testing.T) {
 		if c.dead != "" {
 			cluster.Nodes[2].State = c.dead
 		}
-		h := evaluateHealth(cluster, []Topic{{Name: "orders", Configs: settings, Partitions: []Partition{c.partition}}})
+		h := evaluateHealth(cluster, []Topic{{Name: "orders", Configs: settings, Partitions: []Partition{c.partition}}}, nil)
 		if c.kind == "" {
 			require.Equal(t, &Health{Healthy: true, Reasons: []Reason{}}, h, c.name)
 			continue

@@ -64,7 +64,7 @@ func (h *Health) addWrites(v *View, facts, fenced []NodeFacts) {
 	}
 	h.blame(WritesRejected, rejecting...)
 	h.addSlowFollowers(facts)
-	h.blameOutOfSync(v)
+	h.blameOutOfSync(v, verdictsOf(facts))
 	h.Healthy = len(h.Reasons) == 0
 }
 
@@ -132,7 +132,7 @@ func (h *Health) addSlowFollowers(facts []NodeFacts) {
 
 // blameOutOfSync names the nodes at fault for missing ISR members. A leader that has lost several live followers and kept none is more
 // likely at fault than all of them. If probes or disks point to one of the replicas, that one is blamed instead of those that lag.
-func (h *Health) blameOutOfSync(v *View) {
+func (h *Health) blameOutOfSync(v *View, verdicts acksAllVerdicts) {
 	causes := h.blamedFor(NodeUnreachable, DiskSlow)
 	for i := range v.Topics {
 		minISR := v.Topics[i].MinISR()
@@ -159,7 +159,7 @@ func (h *Health) blameOutOfSync(v *View) {
 				lagging = []int32{p.Leader}
 			}
 			kind := UnderReplicated
-			if p.underMinISR(minISR) != "" {
+			if verdicts.tooFewReplicas(p, minISR) != "" {
 				kind = UnderMinISR
 			}
 			h.blame(kind, append(down, lagging...)...)

@@ -104,6 +104,14 @@ groups:
         annotations:
           summary: "Partitions of {{ $labels.job }} below min.insync.replicas: {{ $value }}."
           runbook_url: http://localhost:8081/docs.html?page=runbooks#under-min-isr
+      # The leaders' own verdict. It also covers min.acks and lagging followers, which the size of the ISR does not show.
+      - alert: CordwoodAcksAllRejected
+        expr: sum by (job, namespace, cluster, reason) (cordwood_acks_all_rejecting_partitions) > 0
+        for: 1m
+        labels: { severity: critical }
+        annotations:
+          summary: "Partitions of {{ $labels.job }} that reject acks=all ({{ $labels.reason }}): {{ $value }}."
+          runbook_url: http://localhost:8081/docs.html?page=runbooks#writes-with-acksall-rejected
       - alert: CordwoodWritesRejected
         expr: cordwood_write_rejecting_partitions > 0
         for: 30s

@@ -48,6 +48,8 @@ export function onTick(fn) {
 
 /** Like onTick, but fn gets the cluster, and is not called while the user may not describe it. */
 export const subscribe = (fn) => onTick(() => cluster && fn(cluster));
+/** Changes when topics must be loaded again: with the metadata, and with the partitions that reject acks=all, which only leaders know. */
+export const topicsVersion = (c) => `${c.revision} ${c.health?.reasons.find((r) => r.id === 'under-min-isr')?.title ?? ''}`;
 export const secondsSinceEvent = () => (Date.now() - lastEventAt) / 1000;
 export const lastEventTime = () => lastEventAt;
 

@@ -12,7 +12,7 @@ import { emptyTopic, deleteTopic } from '../topic_changes.js';
 import { withUnit } from '../units.js';
 import { messagesTab } from './messages.js';
 import { writeTab } from './write.js';
-import { request, poll, requestWithRetry, onTick, subscribe } from '../source.js';
+import { request, poll, requestWithRetry, onTick, subscribe, topicsVersion } from '../source.js';
 
 const tabs = {
 	safety: ['Safety', safetyTab],
@@ -63,9 +63,9 @@ export async function topic() {
 	let revision = null,
 		nextRefresh = 0;
 	onTick((c) => {
-		revision ??= c.revision;
-		if (c.revision === revision || Date.now() < nextRefresh) return;
-		revision = c.revision;
+		revision ??= topicsVersion(c);
+		if (topicsVersion(c) === revision || Date.now() < nextRefresh) return;
+		revision = topicsVersion(c);
 		nextRefresh = Date.now() + 5000; // rate limit: an unhealthy cluster changes constantly
 		topicInfo.refresh().catch((e) => {
 			if (e.problem !== 'unknown') {

@@ -2,7 +2,7 @@ import { $, h, statusIcon, setStatus, setText, attr, segmented, setQuery, errorH
 import { bytes, int, orDash, short, and } from '../format.js';
 import { virtualTable, csvButton } from '../table.js';
 import { spark } from '../chart.js';
-import { request, poll, onTick } from '../source.js';
+import { request, poll, onTick, topicsVersion } from '../source.js';
 import { createTopic } from '../topic_changes.js';
 
 const order = { bad: 0, risk: 1, wait: 2, none: 3, ok: 4 };
@@ -148,7 +148,7 @@ export function topics() {
 		const alerts = all
 			.filter(needsAttention)
 			.sort((a, b) => order[a.level] - order[b.level])
-			.map((x) => `${x.name} ${{ bad: 'is offline', risk: 'has one in-sync replica' }[x.level]}`);
+			.map((x) => `${x.name} ${{ bad: x.inSync ? x.says : 'is offline', risk: 'has one in-sync replica' }[x.level]}`);
 		const few = alerts.length > 3 ? [...alerts.slice(0, 2), `${int(alerts.length - 2)} more need attention`] : alerts;
 		setText($('#finding'), alerts.length ? `${and(few)}.` : all.some(shown.fewer[1]) ? 'Some topics are under-replicated.' : 'All replicas are in sync.');
 		Object.values(shown).forEach(([text, test], i) => choice.name(i, `${text} ${int(all.filter(test).length)}`));
@@ -190,9 +190,13 @@ export function topics() {
 		table.tick(Date.now());
 	};
 	poll('sizes', {}, showSizes, { every: 5, failed: (e) => e && showSizes({ topics: {} }) });
-	let nextRefresh = Date.now() + 3000;
+	let nextRefresh = Date.now() + 3000,
+		version = null;
 	onTick((c) => {
-		if (c.revision !== revision && Date.now() > nextRefresh) {
+		version ??= topicsVersion(c);
+		const stale = c.revision !== revision || topicsVersion(c) !== version;
+		if (stale && Date.now() > nextRefresh) {
+			version = topicsVersion(c);
 			nextRefresh = Date.now() + 5000; // rate limit: an unhealthy cluster changes constantly
 			refresh();
 		}
