@@ -51,7 +51,7 @@ type conn struct {
 	peerKind    atomic.Int32 // see classifyPeer
 	inReserve   atomic.Bool  // holds a slot of the admin reserve; written under Server.mu
 	evicted     atomic.Bool  // closed to admit another connection
-	served      atomic.Bool  // has responded to a request that is not part of a handshake
+	lastServed  atomic.Int64 // time of the last response that is not part of a handshake, in Unix nanoseconds; 0 before the first
 	failure     error        // why the writer closed the connection; read only after it has exited
 }
 
@@ -118,9 +118,7 @@ func (c *conn) serve() {
 		close(c.queue)
 		c.writer.Wait()
 	}
-	if c.draining.Load() && !c.served.Load() {
-		// Clients open connections just when leadership moves. If one ends normally before its first response, franz-go assumes
-		// that it was rejected and fails its buffered records. It retries after a reset.
+	if c.draining.Load() && c.resetsAtShutdown(time.Now()) {
 		c.reset()
 	}
 	if c.ctx.Err() == nil {
@@ -140,6 +138,22 @@ func (c *conn) serve() {
 		err = errSlowReader
 	}
 	c.server.ended(c, err)
+}
+
+// responseDelivery is how long a response is given to reach the client before a reset, which discards what is still unsent.
+const responseDelivery = 250 * time.Millisecond
+
+// resetsAtShutdown reports whether the client recovers better from a reset than from a normal close.
+func (c *conn) resetsAtShutdown(now time.Time) bool {
+	served := c.lastServed.Load()
+	if served == 0 {
+		// Clients open connections just when leadership moves. If one ends normally before its first response, franz-go assumes
+		// that it was rejected and fails its buffered records. It retries after a reset.
+		return true
+	}
+	// franz-go does not read from an idle connection, and reuses it when this node has returned. After a reset the write fails, and it
+	// reconnects at once. After a normal close the request fails, and it backs off for up to a second.
+	return c.info.SoftwareName == "kgo" && now.Sub(time.Unix(0, served)) >= responseDelivery
 }
 
 // abort ends the connection at once: waits end, reads and writes fail.
@@ -318,10 +332,10 @@ func (c *conn) finish(p *pending) error {
 		}
 		return &closedByHandler{p.resp.Reason, p.resp.Fault}
 	}
-	if !isHandshake(p.req.Key) {
-		c.served.Store(true)
-	}
 	err := c.send(p)
+	if !isHandshake(p.req.Key) {
+		c.lastServed.Store(time.Now().UnixNano())
+	}
 	if err == nil && p.resp.Last {
 		err = &closedByHandler{p.resp.Reason, p.resp.Fault}
 	}

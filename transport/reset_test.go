@@ -5,6 +5,7 @@ import (
 	"io"
 	"syscall"
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -24,7 +25,7 @@ func TestHandlerResetsConnection(t *testing.T) {
 }
 
 // franz-go fails its buffered records if a connection ends normally before the first response after the handshake.
-func TestShutdownResetsOnlyConnectionsThatServedNoRequest(t *testing.T) {
+func TestShutdownResetsConnectionsThatServedNoRequest(t *testing.T) {
 	for name, tc := range map[string]struct {
 		requests []kmsg.Request
 		want     error
@@ -44,5 +45,24 @@ func TestShutdownResetsOnlyConnectionsThatServedNoRequest(t *testing.T) {
 			_, err := io.ReadAll(c)
 			require.ErrorIs(t, err, tc.want)
 		})
+	}
+}
+
+func TestShutdownResetsIdleConnectionsOfFranzGo(t *testing.T) {
+	for software, want := range map[string]error{"kgo": syscall.ECONNRESET, "librdkafka": nil} {
+		srv := start(t, &stub{handle: func(_ context.Context, r *transport.Request) transport.Response {
+			r.Conn.SoftwareName = software
+			return transport.Response{Body: r.Body.ResponseKind()}
+		}}, nil)
+		c := dialRaw(t, srv, "external")
+		require.False(t, srv.HasClients(), "it has sent no request")
+		_, err := c.Write(frameOf(1, metadata(1)))
+		require.NoError(t, err)
+		readFrame(t, c)
+		require.True(t, srv.HasClients())
+		require.Eventually(t, srv.AllResponsesDelivered, time.Minute, 10*time.Millisecond)
+		require.NoError(t, srv.Shutdown(t.Context()))
+		_, err = io.ReadAll(c)
+		require.ErrorIs(t, err, want, software)
 	}
 }

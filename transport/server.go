@@ -399,6 +399,18 @@ func (s *Server) Connections() int {
 	return len(s.conns)
 }
 
+// HasClients reports whether a client is connected. Other nodes do not count.
+func (s *Server) HasClients() bool {
+	s.mu.Lock()
+	defer s.mu.Unlock()
+	for c := range s.conns {
+		if peerKind(c.peerKind.Load()) == clientPeer {
+			return true
+		}
+	}
+	return false
+}
+
 // Drop closes the matching connections, abandoning in-flight requests, and returns their number.
 func (s *Server) Drop(match func(*ConnInfo) bool) (n int) {
 	s.mu.Lock()
