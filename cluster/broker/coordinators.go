@@ -13,6 +13,7 @@ type partitionCoordinator interface {
 	Lead(id record.PartitionID, epoch int32)
 	Continue(id record.PartitionID, epoch int32)
 	Leave(id record.PartitionID)
+	Loaded(partition int32) bool
 }
 
 // coordinators maps each internal topic to its coordinator. transport/api maps key types to these topics.
@@ -35,6 +36,15 @@ func (b *Broker) onLeadership(l replica.Leadership) {
 			coordinatorOf(b).Continue(l.Partition, l.Epoch)
 		}
 	}
+}
+
+// serves implements api.Deps.Serves.
+func (b *Broker) serves(p *metadata.Partition) bool {
+	if t := b.controller.Image().TopicByID(p.ID.Topic); t != nil && coordinators[t.Name] != nil {
+		return coordinators[t.Name](b).Loaded(p.ID.Partition)
+	}
+	s, hosted := b.replicas.State(p.ID)
+	return hosted && s.Leader && s.LeaderEpoch >= p.LeaderEpoch
 }
 
 // maxCoordinatorBatch keeps a batch within the response size that followers accept (rpc.DefaultMaxBytes), whatever segment.bytes is.

@@ -51,6 +51,9 @@ func (c *Coordinator) Continue(id record.PartitionID, epoch int32) { c.runtime.C
 // Leave stops serving a partition. Its outstanding requests fail with NOT_COORDINATOR.
 func (c *Coordinator) Leave(id record.PartitionID) { c.runtime.Leave(id) }
 
+// Loaded reports whether this node leads a partition and has loaded its state.
+func (c *Coordinator) Loaded(partition int32) bool { return c.runtime.Loaded(partition) }
+
 // Ask handles a request for one group of the given partition. It returns the response once the state that it reflects is committed, or nil
 // if ctx ends first. The coordinator retains the request's byte slices.
 func (c *Coordinator) Ask(ctx context.Context, partition int32, req group.RequestContext) kmsg.Response {

@@ -90,6 +90,9 @@ func (t *Transactions) Continue(id record.PartitionID, epoch int32) { t.runtime.
 // Leave stops serving a partition. Its outstanding requests fail with NOT_COORDINATOR.
 func (t *Transactions) Leave(id record.PartitionID) { t.runtime.Leave(id) }
 
+// Loaded reports whether this node leads a partition and has loaded its state.
+func (t *Transactions) Loaded(partition int32) bool { return t.runtime.Loaded(partition) }
+
 // Do handles a request that txn.Shard.Handle accepts. It returns the response once the state that it reflects is committed, or nil if ctx
 // ends first.
 func (t *Transactions) Do(ctx context.Context, partition int32, req kmsg.Request) kmsg.Response {

@@ -144,6 +144,8 @@ func TestFormerLeaderServesConsumers(t *testing.T) {
 	c := e2e.Start(t, 3, harness.Options{Edges: &harness.EdgeOptions{}})
 	// A follower never makes a consumer reset its offset: the leader may have the record.
 	want := strings.Replace(kafkaAtFormerLeader, "OFFSET_OUT_OF_RANGE", "NOT_LEADER_FOR_PARTITION", 1)
+	// franz-go follows the leader hint only with this error.
+	want = strings.Replace(want, "v17, old epoch: FENCED_LEADER_EPOCH", "v17, old epoch: NOT_LEADER_FOR_PARTITION", 1)
 	var all []*formerLeader
 	for _, rule := range bothRules {
 		f := newFormerLeader(t, c.Node(1).External, rule, kmsg.CreateTopicsRequestTopicConfig{Name: "commit.rule", Value: &rule})

@@ -1,12 +1,18 @@
 package api
 
-import "cordwood/transport"
+import (
+	"time"
+
+	"cordwood/transport"
+)
 
 // connState is the handlers' per-connection state. Only the reader goroutine accesses it, so it needs no lock.
 type connState struct {
 	recentUses *recentUses
 	login      loginState
 	usedLeader bool // see noteLeaderUse
+
+	fetchSessionOpened time.Time // see limitWaitAfterRestart
 }
 
 func connStateOf(c *transport.ConnInfo) *connState {

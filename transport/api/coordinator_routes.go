@@ -5,6 +5,7 @@ import (
 
 	"cordwood/fsm/group"
 	"cordwood/fsm/metadata"
+	"cordwood/logstore/record"
 )
 
 // coordinatorRoute says where the state for one type of coordinator key is stored. The leader of that partition is the coordinator.
@@ -28,4 +29,14 @@ func (c coordinatorRoute) partition(img *metadata.Image, key string) *metadata.P
 		return nil
 	}
 	return t.Partitions[group.PartitionOf(key, int32(len(t.Partitions)))]
+}
+
+// leaders returns the coordinators of keys; none if the topic does not exist yet.
+func (c coordinatorRoute) leaders(img *metadata.Image, keys ...string) (leaders []awaitedLeader) {
+	for _, key := range keys {
+		if p := c.partition(img, key); p != nil {
+			leaders = append(leaders, awaitedLeader{p.ID, record.NoEpoch})
+		}
+	}
+	return leaders
 }

@@ -284,6 +284,9 @@ type Deps struct {
 	SessionExpired func() bool
 	// HoldsLeaderLease reports whether this node leads a partition in an epoch, and cannot have been fenced. nil: never.
 	HoldsLeaderLease func(id record.PartitionID, epoch int32) bool
+	// Serves reports whether this node has taken up a leadership that its metadata shows: the replica leads in that epoch or, in a
+	// coordinator's topic, the coordinator has loaded. nil: at once.
+	Serves func(p *metadata.Partition) bool
 	// Audit records an audit event, adding time and node. It never blocks. May be nil.
 	Audit func(dialect.AuditRecord)
 	// Removed returns the most recently removed node and the wall-clock time of its removal, which is zero if that preceded this node's

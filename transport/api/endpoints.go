@@ -1,7 +1,10 @@
 package api
 
 import (
+	"slices"
+
 	"cordwood/fsm/metadata"
+	"cordwood/logstore/record"
 	"cordwood/transport/dialect"
 )
 
@@ -40,6 +43,25 @@ func rackOf(b *metadata.Broker) *string {
 	return &b.Rack
 }
 
+// leaderHint is a partition's CurrentLeader in a response (KIP-951).
+type leaderHint struct{ id, epoch int32 }
+
+var noLeaderHint = leaderHint{metadata.NoNode, record.NoEpoch}
+
+// hintLeader returns the hint for a rejected partition, and adds its node to hints. It comes from the metadata, which the replica that
+// rejected the request may not have applied yet. It may name this node in a new epoch, unless this node may have been replaced.
+func (h *Handlers) hintLeader(id record.PartitionID, hints *hintedLeaders) leaderHint {
+	p := hints.img.Partition(id)
+	if p == nil || p.Leader == metadata.NoNode {
+		return noLeaderHint
+	}
+	if p.Leader == h.Node.ID && h.SessionExpired != nil && h.SessionExpired() {
+		return noLeaderHint
+	}
+	hints.add(p.Leader)
+	return leaderHint{p.Leader, p.LeaderEpoch}
+}
+
 // hintedLeaders collects the nodes that a response names as new leaders (KIP-951), each once.
 type hintedLeaders struct {
 	img      *metadata.Image
@@ -48,15 +70,9 @@ type hintedLeaders struct {
 }
 
 func (l *hintedLeaders) add(node int32) {
-	if node < 0 {
-		return
+	if !slices.Contains(l.nodes, node) {
+		l.nodes = append(l.nodes, node)
 	}
-	for _, n := range l.nodes {
-		if n == node {
-			return
-		}
-	}
-	l.nodes = append(l.nodes, node)
 }
 
 // each calls f for every node that the client can reach.

@@ -22,6 +22,13 @@ func handleOffsetForLeaderEpoch(h *Handlers, ctx context.Context, r *transport.R
 		return h.serveRepair(r, field)
 	}
 	resp := req.ResponseKind().(*kmsg.OffsetForLeaderEpochResponse)
+	var leaders []awaitedLeader
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			leaders = h.appendNamedLeader(leaders, r, t.Topic, p.Partition, p.CurrentLeaderEpoch)
+		}
+	}
+	h.awaitLeaderChanges(ctx, leaders...)
 	img := h.Metadata.Image()
 	var remote remoteLookups
 	for i := range req.Topics {

@@ -1,6 +1,7 @@
 package api
 
 import (
+	"context"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -25,4 +26,10 @@ func DeclaredRights() map[kmsg.Key]string {
 		all[table[i].key] = table[i].acls
 	}
 	return all
+}
+
+// AddToTransaction adds a partition to a transaction, as its leader does for a Produce request.
+func (h *Handlers) AddToTransaction(ctx context.Context, id string, partition record.PartitionID) error {
+	const verifyOnly = false
+	return h.addToTransaction(ctx, id, 1, 0, verifyOnly, []record.PartitionID{partition})[0]
 }

@@ -30,6 +30,9 @@ const lastLegacyFetch = 10
 // firstFetchAtFollower is the lowest version that a follower serves to a consumer (KIP-392).
 const firstFetchAtFollower = 11
 
+// firstFetchWithHint is the lowest version whose response names the new leader and its endpoint (KIP-951).
+const firstFetchWithHint = 16
+
 // fetchOp is the state of one Fetch request.
 type fetchOp struct {
 	h           *Handlers
@@ -73,6 +76,7 @@ func handleFetch(h *Handlers, ctx context.Context, r *transport.Request) transpo
 	list := &f.open.list
 	h.topicClients.observe(r, false, now, list.topics, len(list.parts), func(i int) record.TopicID { return list.parts[i].ID.Topic })
 	f.build()
+	f.limitWaitAfterRestart(r.Conn, now)
 	if len(f.replicaReq.Partitions) == 0 {
 		return f.response(partition.FetchResult{})
 	}
@@ -110,7 +114,23 @@ func (f *fetchOp) await(ctx context.Context, pending partition.PendingFetch) tra
 	if f.follower {
 		return f.followerResponse(res)
 	}
+	f.h.awaitLeaderChanges(ctx, f.leadersToHint(res.Answers)...)
 	return f.response(res)
+}
+
+// leadersToHint lists the leaders that the response has to name.
+func (f *fetchOp) leadersToHint(results []partition.FetchPartitionResult) (leaders []awaitedLeader) {
+	for i := range results {
+		if f.needsHint(results[i].Err) {
+			leaders = append(leaders, awaitedLeader{results[i].ID, record.NoEpoch})
+		}
+	}
+	return leaders
+}
+
+func (f *fetchOp) needsHint(err error) bool {
+	stale := errors.Is(err, partition.ErrNotLeader) || errors.Is(err, partition.ErrFencedLeaderEpoch)
+	return stale && f.req.Version >= firstFetchWithHint
 }
 
 // parkedBytesPerPartition estimates the memory of a parked fetch.
@@ -191,7 +211,7 @@ func (f *fetchOp) response(res partition.FetchResult) transport.Response {
 	list := &f.open.list
 	a := dialect.FetchResponse{Version: f.req.Version, SessionID: f.open.id, Sequence: -1}
 	a.Partitions = make([]dialect.FetchPart, 0, min(len(list.keys), 16))
-	hints := hintedLeaders{img: f.img, listener: f.listener}
+	hints := hintedLeaders{img: f.h.Metadata.Image(), listener: f.listener}
 	filter := f.open.session.newFilter(&f.open)
 	next := 0 // index of the next partition's result
 	for i := range list.keys {
@@ -199,7 +219,10 @@ func (f *fetchOp) response(res partition.FetchResult) transport.Response {
 		if list.errs != nil && list.errs[i] != nil {
 			part = errorPart(list.errs[i])
 		} else {
-			part = f.part(&res.Answers[next], &hints)
+			part = f.part(&res.Answers[next])
+			if f.needsHint(res.Answers[next].Err) {
+				f.redirectToLeader(&part, &hints)
+			}
 			next++
 		}
 		key := list.keys[i]
@@ -209,9 +232,7 @@ func (f *fetchOp) response(res partition.FetchResult) transport.Response {
 		}
 	}
 	filter.done()
-	if f.req.Version >= 16 {
-		a.Nodes = hints.endpoints()
-	}
+	a.Nodes = hints.endpoints()
 	return pieces(&a)
 }
 
@@ -233,16 +254,21 @@ func errorPart(err error) dialect.FetchPart {
 }
 
 // part converts one partition's result.
-func (f *fetchOp) part(a *partition.FetchPartitionResult, hints *hintedLeaders) dialect.FetchPart {
+func (f *fetchOp) part(a *partition.FetchPartitionResult) dialect.FetchPart {
 	part := dialect.NewFetchPart(a, code(a.Err))
 	if f.replicaReq.Committed && part.Aborted == nil {
 		part.Aborted = []partition.AbortedTransaction{}
 	}
-	if (errors.Is(a.Err, partition.ErrNotLeader) || errors.Is(a.Err, partition.ErrFencedLeaderEpoch)) && f.req.Version >= 16 && a.Leader >= 0 {
-		part.Leader, part.LeaderEpoch = a.Leader, a.LeaderEpoch
-		hints.add(a.Leader)
-	}
 	return part
+}
+
+// redirectToLeader names the leader of a rejected partition, if it is known. The error is then always NOT_LEADER_OR_FOLLOWER. Kafka also
+// sends the hint with FENCED_LEADER_EPOCH, where franz-go ignores it. After either error, a client that adopts the new epoch validates
+// its position (KIP-320).
+func (f *fetchOp) redirectToLeader(part *dialect.FetchPart, hints *hintedLeaders) {
+	if hint := f.h.hintLeader(part.ID, hints); hint != noLeaderHint {
+		part.ErrorCode, part.Leader, part.LeaderEpoch = kerr.NotLeaderForPartition.Code, hint.id, hint.epoch
+	}
 }
 
 // pieces splits an encoded response around its records, which are sent as file ranges.

@@ -21,16 +21,14 @@ func (f *fetchOp) handleFollower(ctx context.Context) transport.Response {
 }
 
 func (f *fetchOp) followerResponse(res partition.FetchResult) transport.Response {
-	hints := hintedLeaders{img: f.img, listener: f.listener}
 	a := dialect.FetchResponse{
 		Version: f.req.Version, ErrorCode: code(res.Err), SessionID: res.SessionID, Follower: true, Sequence: f.replicaReq.Sequence,
 		Held: res.Held,
 	}
 	a.Partitions = make([]dialect.FetchPart, len(res.Answers))
 	for i := range res.Answers {
-		a.Partitions[i] = f.part(&res.Answers[i], &hints)
+		a.Partitions[i] = f.part(&res.Answers[i])
 	}
-	a.Nodes = hints.endpoints()
 	return pieces(&a)
 }
 

@@ -50,6 +50,12 @@ func handleFindCoordinator(h *Handlers, _ context.Context, r *transport.Request)
 	}
 	img := h.Metadata.Image()
 	route, supported := coordinatorRoutes[req.CoordinatorType]
+	if leaders := route.leaders(img, coordinatorKeys(req)...); h.leadersChanging(leaders) {
+		return wait(func(ctx context.Context) kmsg.Response {
+			h.awaitLeaderChanges(ctx, leaders...)
+			return h.coordinators(r, req, nil)
+		})
+	}
 	if !supported || img.Topic(route.topic) != nil || !h.mayFindSome(r, req, route.resource) {
 		return body(h.coordinators(r, req, nil))
 	}
@@ -72,10 +78,9 @@ func (h *Handlers) electingTxnCoordinator(req *kmsg.FindCoordinatorRequest) bool
 		return false
 	}
 	img := h.Metadata.Image()
-	alive := func(id int32) bool { return img.Broker(id).Alive() }
 	return slices.ContainsFunc(coordinatorKeys(req), func(key string) bool {
 		p := coordinatorRoutes[keyTransaction].partition(img, key)
-		return p != nil && p.Leader == metadata.NoNode && p.Rule.ElectBy() == metadata.RuleQuorum && p.Majorities(alive)
+		return p != nil && electing(img, p)
 	})
 }
 

@@ -48,6 +48,7 @@ func (h *Handlers) callCoordinator(ctx context.Context, r *transport.Request, na
 	if h.aclsEnforcedFor(r) {
 		q.Viewer = group.Viewer{Principal: principalOf(r), Host: r.Conn.Host}
 	}
+	h.awaitLeaderChanges(ctx, coordinatorRoutes[keyGroup].leaders(h.Metadata.Image(), name)...)
 	return h.Groups.Ask(ctx, at, q)
 }
 

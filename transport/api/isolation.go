@@ -59,7 +59,7 @@ func (h *Handlers) redirect(resp *kmsg.MetadataResponse, software string, usedLe
 	switch {
 	case !hidden || leads:
 		return body(resp)
-	case software == "kgo":
+	case isFranzGo(software):
 		// franz-go asks the brokers in turn, but waits 5 s after a response without a leader. After a reset it asks the next one at once.
 		return transport.Response{Close: true, Reset: true, Reason: "isolated"}
 	case software == "apache-kafka-java" && len(resp.Brokers) > 1:

@@ -23,13 +23,16 @@ import (
 func handleListOffsets(h *Handlers, ctx context.Context, r *transport.Request) transport.Response {
 	req := r.Body.(*kmsg.ListOffsetsRequest)
 	resp := req.ResponseKind().(*kmsg.ListOffsetsResponse)
-	img := h.Metadata.Image()
 	times := map[fetchKey]int{}
-	for i := range req.Topics {
-		for j := range req.Topics[i].Partitions {
-			times[fetchKey{topic: req.Topics[i].Topic, partition: req.Topics[i].Partitions[j].Partition}]++
+	var leaders []awaitedLeader
+	for _, t := range req.Topics {
+		for _, p := range t.Partitions {
+			times[fetchKey{topic: t.Topic, partition: p.Partition}]++
+			leaders = h.appendNamedLeader(leaders, r, t.Topic, p.Partition, p.CurrentLeaderEpoch)
 		}
 	}
+	h.awaitLeaderChanges(ctx, leaders...)
+	img := h.Metadata.Image()
 	seen := map[fetchKey]bool{}
 	entry := map[string]int{}
 	var remote remoteLookups

@@ -12,6 +12,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/fsm/metadata"
+	"cordwood/logstore/record"
 	"cordwood/transport"
 )
 
@@ -34,14 +35,34 @@ func handleMetadata(h *Handlers, _ context.Context, r *transport.Request) transp
 	if err := checkMetadataRequest(req); err != nil {
 		return body(metadataErrorResponse(req, err))
 	}
-	usedLeader := connStateOf(r.Conn).usedLeader
+	software, usedLeader := r.Conn.SoftwareName, connStateOf(r.Conn).usedLeader // the reader goroutine owns them
 	if missing := h.autoCreated(r, req); len(missing) > 0 {
-		software := r.Conn.SoftwareName // the reader goroutine owns it
 		return transport.Response{Ordered: true, Wait: func(ctx context.Context) transport.Response {
 			return h.redirect(h.describe(r, req, h.createMissing(ctx, r, missing)), software, usedLeader)
 		}}
 	}
-	return h.redirect(h.describe(r, req, nil), r.Conn.SoftwareName, usedLeader)
+	resp := h.describe(r, req, nil)
+	leaders := missingLeaders(resp)
+	if r.Conn.Internal || !h.leadersChanging(leaders) { // a new coordinator queries its predecessor, and must not wait for others
+		return h.redirect(resp, software, usedLeader)
+	}
+	return transport.Response{Ordered: true, Wait: func(ctx context.Context) transport.Response {
+		h.awaitLeaderChanges(ctx, leaders...)
+		return h.redirect(h.describe(r, req, nil), software, usedLeader)
+	}}
+}
+
+// missingLeaders lists the leaders that a response does not name.
+func missingLeaders(resp *kmsg.MetadataResponse) (leaders []awaitedLeader) {
+	for i := range resp.Topics {
+		t := &resp.Topics[i]
+		for k := range t.Partitions {
+			if p := &t.Partitions[k]; p.Leader == metadata.NoNode {
+				leaders = append(leaders, awaitedLeader{record.PartitionID{Topic: t.TopicID, Partition: p.Partition}, record.NoEpoch})
+			}
+		}
+	}
+	return leaders
 }
 
 // warnOfLocalhost logs, at most once a minute, that a client from another machine gets an address that only this machine can

@@ -16,6 +16,9 @@ import (
 	"cordwood/transport/internal/limit"
 )
 
+// firstProduceWithHint is the lowest version whose response names the new leader (KIP-951).
+const firstProduceWithHint = 10
+
 // partitionEntry is one partition of a Produce request.
 type partitionEntry struct {
 	topic       int // index of the request's topic, the first of that name
@@ -23,6 +26,14 @@ type partitionEntry struct {
 	id          record.PartitionID
 	err         error
 	appendIndex int // index among the partitions that reach the log; -1 for none
+}
+
+// outcome returns the error of the entry's checks or of its append.
+func (e *partitionEntry) outcome(results []partition.ProduceResult) error {
+	if e.appendIndex < 0 {
+		return e.err
+	}
+	return results[e.appendIndex].Err
 }
 
 // topicKey names a topic as the request's version does: by name or by id.
@@ -72,7 +83,7 @@ func handleProduce(h *Handlers, ctx context.Context, r *transport.Request) trans
 		if p.req.Acks == partition.AcksNone {
 			return p.finishAcksZero(nil)
 		}
-		return body(p.response(nil))
+		return p.respond(nil)
 	}
 	limit.ReleaseSlot(ctx) // the append waits for the disk, and for a leadership transfer
 	window, timeout := limit.WindowOf(ctx), p.replicaReq.Timeout
@@ -82,14 +93,41 @@ func handleProduce(h *Handlers, ctx context.Context, r *transport.Request) trans
 		return p.finishAcksZero(pending.Wait(ctx))
 	}
 	if pending.Ready() { // even acks=1 waits if the topic's min.acks is higher
-		return body(p.response(pending.Wait(ctx)))
+		return p.respond(pending.Wait(ctx))
 	}
 	flight := window.Add(int64(len(r.Frame)), timeout)
 	return transport.Response{FrameDone: true, Wait: func(ctx context.Context) transport.Response {
 		results := pending.Wait(ctx)
 		window.Done(flight, windowOutcome(results))
+		p.h.awaitLeaderChanges(ctx, p.leadersToHint(results)...)
 		return body(p.response(results))
 	}}
+}
+
+// respond returns the response to a request that awaits no acknowledgement.
+func (p *produceOp) respond(results []partition.ProduceResult) transport.Response {
+	leaders := p.leadersToHint(results)
+	if !p.h.leadersChanging(leaders) {
+		return body(p.response(results))
+	}
+	return transport.Response{FrameDone: true, Wait: func(ctx context.Context) transport.Response {
+		p.h.awaitLeaderChanges(ctx, leaders...)
+		return body(p.response(results))
+	}}
+}
+
+// leadersToHint lists the leaders that the response has to name.
+func (p *produceOp) leadersToHint(results []partition.ProduceResult) (leaders []awaitedLeader) {
+	for i := range p.entries {
+		if e := &p.entries[i]; p.needsHint(e.outcome(results)) {
+			leaders = append(leaders, awaitedLeader{e.id, record.NoEpoch})
+		}
+	}
+	return leaders
+}
+
+func (p *produceOp) needsHint(err error) bool {
+	return errors.Is(err, partition.ErrNotLeader) && p.req.Version >= firstProduceWithHint
 }
 
 // windowOutcome returns the worst outcome among the batches of a request.
@@ -309,8 +347,7 @@ func (p *produceOp) append(ctx context.Context) partition.PendingProduce {
 // finishAcksZero completes a request with acks=0. There is no response, so an error closes the connection.
 func (p *produceOp) finishAcksZero(results []partition.ProduceResult) transport.Response {
 	for i := range p.entries {
-		e := &p.entries[i]
-		if e.err != nil || e.appendIndex >= 0 && results[e.appendIndex].Err != nil {
+		if p.entries[i].outcome(results) != nil {
 			return transport.Response{Close: true, Reason: "acks-0"}
 		}
 	}
@@ -320,7 +357,7 @@ func (p *produceOp) finishAcksZero(results []partition.ProduceResult) transport.
 // response builds the response, with one entry for each batch.
 func (p *produceOp) response(results []partition.ProduceResult) *kmsg.ProduceResponse {
 	resp := p.req.ResponseKind().(*kmsg.ProduceResponse)
-	hints := hintedLeaders{img: p.img, listener: p.conn.Listener}
+	hints := hintedLeaders{img: p.h.Metadata.Image(), listener: p.conn.Listener}
 	resp.Topics = make([]kmsg.ProduceResponseTopic, 0, len(p.req.Topics))
 	entry := make([]int, len(p.req.Topics)) // index in the response plus one
 	for i := range p.entries {
@@ -338,13 +375,11 @@ func (p *produceOp) response(results []partition.ProduceResult) *kmsg.ProduceRes
 		t := &resp.Topics[entry[e.topic]-1]
 		t.Partitions = append(t.Partitions, rp)
 	}
-	if p.req.Version >= 10 {
-		hints.each(func(node int32, to metadata.Endpoint, rack *string) {
-			b := kmsg.NewProduceResponseBroker()
-			b.NodeID, b.Host, b.Port, b.Rack = node, to.Host, to.Port, rack
-			resp.Brokers = append(resp.Brokers, b)
-		})
-	}
+	hints.each(func(node int32, to metadata.Endpoint, rack *string) {
+		b := kmsg.NewProduceResponseBroker()
+		b.NodeID, b.Host, b.Port, b.Rack = node, to.Host, to.Port, rack
+		resp.Brokers = append(resp.Brokers, b)
+	})
 	return resp
 }
 
@@ -360,19 +395,13 @@ func (p *produceOp) fill(
 			rp.BaseOffset, rp.LogAppendTime, rp.LogStartOffset = a.BaseOffset, a.AppendTime, a.LogStart
 			return
 		}
-		if errors.Is(err, partition.ErrNotLeader) && p.req.Version >= 10 && a.Leader >= 0 {
-			rp.CurrentLeader.LeaderID, rp.CurrentLeader.LeaderEpoch = a.Leader, a.LeaderEpoch
-			hints.add(a.Leader)
-		}
 		if rp.LogStartOffset = a.LogStart; errors.Is(err, partition.ErrImportOffset) {
 			rp.BaseOffset = a.BaseOffset
 		}
 	}
-	if e.appendIndex < 0 && errors.Is(err, partition.ErrNotLeader) && p.req.Version >= 10 { // from GuardTxn
-		if rec := p.img.Partition(e.id); rec.Leader >= 0 && rec.Leader != p.h.Node.ID {
-			rp.CurrentLeader.LeaderID, rp.CurrentLeader.LeaderEpoch = rec.Leader, rec.LeaderEpoch
-			hints.add(rec.Leader)
-		}
+	if p.needsHint(err) {
+		hint := p.h.hintLeader(e.id, hints)
+		rp.CurrentLeader.LeaderID, rp.CurrentLeader.LeaderEpoch = hint.id, hint.epoch
 	}
 	if rp.ErrorCode = code(err); isImportError(err) || isRegistryError(err) || errors.Is(err, record.ErrProducerLimit) {
 		rp.ErrorMessage = message(err)

@@ -56,6 +56,7 @@ type Handlers struct {
 	usage         usage // of quotas
 
 	partitionLimit partitionLimit
+	leaderChanges  leaderChanges
 
 	// Limits: see the table in transport/doc.go.
 	codecs              *limit.Semaphore

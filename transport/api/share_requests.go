@@ -6,9 +6,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 
-	"cordwood/fsm/metadata"
 	"cordwood/fsm/share"
-	"cordwood/logstore/record"
 	"cordwood/transport"
 )
 
@@ -60,19 +58,14 @@ func groupByTopic(partitions []share.ResponsePartition) (topics [][]share.Respon
 	return topics
 }
 
-// leaderHint is a partition's CurrentLeader in a response (KIP-951).
-type leaderHint struct{ id, epoch int32 }
-
 // shareLeaderHint names the leader of a partition that has failed with NOT_LEADER_OR_FOLLOWER, if that is another node. For other results
 // it is zero, as in Kafka.
 func (h *Handlers) shareLeaderHint(p *share.ResponsePartition, hints *hintedLeaders) leaderHint {
 	if code(p.FetchErr) != kerr.NotLeaderForPartition.Code && code(p.AcknowledgeErr) != kerr.NotLeaderForPartition.Code {
 		return leaderHint{}
 	}
-	current := hints.img.Partition(p.ID)
-	if current == nil || current.Leader == metadata.NoNode || current.Leader == h.Node.ID {
-		return leaderHint{metadata.NoNode, record.NoEpoch}
+	if current := hints.img.Partition(p.ID); current != nil && current.Leader == h.Node.ID {
+		return noLeaderHint
 	}
-	hints.add(current.Leader)
-	return leaderHint{current.Leader, current.LeaderEpoch}
+	return h.hintLeader(p.ID, hints)
 }

@@ -8,6 +8,7 @@ import (
 
 	"cordwood/fsm/metadata"
 	"cordwood/fsm/txn"
+	"cordwood/logstore/record"
 	"cordwood/transport"
 )
 
@@ -21,6 +22,7 @@ func (h *Handlers) callTxnCoordinator(ctx context.Context, id string, req kmsg.R
 	case p == nil || h.Transactions == nil:
 		return txn.ErrorResponse(req, kerr.NotCoordinator)
 	default:
+		h.awaitLeaderChanges(ctx, awaitedLeader{p.ID, record.NoEpoch})
 		return h.Transactions.Do(ctx, p.ID.Partition, req)
 	}
 }

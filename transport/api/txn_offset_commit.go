@@ -8,6 +8,7 @@ import (
 
 	"cordwood/fsm/group"
 	"cordwood/fsm/metadata"
+	"cordwood/logstore/record"
 	"cordwood/transport"
 )
 
@@ -93,6 +94,7 @@ func (h *Handlers) commitTxnOffsets(ctx context.Context, req *kmsg.TxnOffsetComm
 	case p == nil:
 		return group.Refuse(req, kerr.NotCoordinator)
 	}
+	h.awaitLeaderChanges(ctx, awaitedLeader{p.ID, record.NoEpoch})
 	guard, err := h.joinTxn(ctx, req.TransactionalID, req.ProducerID, req.ProducerEpoch, p.ID, req.Version >= 5)
 	if err != nil {
 		return group.Refuse(req, txnOffsetsError(err, req.Version))

@@ -3,6 +3,7 @@ package api
 import (
 	"context"
 	"encoding/binary"
+	"errors"
 	"slices"
 	"time"
 
@@ -42,13 +43,29 @@ func (h *Handlers) callNode(ctx context.Context, node int32, req kmsg.Request) (
 func (h *Handlers) addToTransaction(
 	ctx context.Context, id string, producerID int64, epoch int16, verifyOnly bool, partitions []record.PartitionID,
 ) []error {
-	all := func(err error) []error { return slices.Repeat([]error{err}, len(partitions)) }
+	t := kmsg.AddPartitionsToTxnRequestTransaction{TransactionalID: id, ProducerID: producerID, ProducerEpoch: epoch, VerifyOnly: verifyOnly}
+	route := coordinatorRoutes[keyTransaction]
+	h.awaitLeaderChanges(ctx, route.leaders(h.Metadata.Image(), id)...)
 	img := h.Metadata.Image()
-	home := coordinatorRoutes[keyTransaction].partition(img, id)
+	errs := h.addAtCoordinator(ctx, img, t, partitions)
+	if !errors.Is(errs[0], kerr.NotCoordinator) {
+		return errs
+	}
+	// The coordinator knows of its successor before this node does. A Produce response has no way to make the producer retry at once.
+	home := route.partition(img, id)
+	h.awaitLeaderChanges(ctx, awaitedLeader{home.ID, home.LeaderEpoch + 1})
+	return h.addAtCoordinator(ctx, h.Metadata.Image(), t, partitions)
+}
+
+// addAtCoordinator is one attempt of addToTransaction, at the coordinator that img names. t has no topics yet.
+func (h *Handlers) addAtCoordinator(
+	ctx context.Context, img *metadata.Image, t kmsg.AddPartitionsToTxnRequestTransaction, partitions []record.PartitionID,
+) []error {
+	all := func(err error) []error { return slices.Repeat([]error{err}, len(partitions)) }
+	home := coordinatorRoutes[keyTransaction].partition(img, t.TransactionalID)
 	if home == nil {
 		return all(kerr.CoordinatorNotAvailable)
 	}
-	t := kmsg.AddPartitionsToTxnRequestTransaction{TransactionalID: id, ProducerID: producerID, ProducerEpoch: epoch, VerifyOnly: verifyOnly}
 	for _, p := range partitions {
 		if topic := img.TopicByID(p.Topic); topic != nil && img.Partition(p) != nil {
 			t.Topics = append(t.Topics, txn.LeaderTopic(topic.Name, p.Partition, img.Partition(p).LossEpoch))

@@ -70,6 +70,12 @@ func (r *Runtime[R, M]) Shard(partition int32) *Shard[R, M] {
 	return r.shards[partition]
 }
 
+// Loaded reports whether this node leads a partition and has loaded its state.
+func (r *Runtime[R, M]) Loaded(partition int32) bool {
+	s := r.Shard(partition)
+	return s != nil && s.State() == Ready
+}
+
 // Shards returns all shards in partition order.
 func (r *Runtime[R, M]) Shards() []*Shard[R, M] {
 	r.mu.RLock()
