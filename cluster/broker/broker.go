@@ -394,7 +394,7 @@ func (b *Broker) drain() {
 	}
 	ctx, cancel := context.WithTimeout(context.Background(), drainTimeout)
 	defer cancel()
-	began := time.Now()
+	began, before := time.Now(), b.controller.Image()
 	if err := b.replicas.PrepareShutdown(ctx); err != nil {
 		b.log.Warn("resigning leadership although records that are not committed may be lost", "err", err)
 	}
@@ -419,13 +419,8 @@ func (b *Broker) drain() {
 		b.session.awaitNextController(next)
 	}
 	b.log.Info("leadership transferred", "took", time.Since(began).Round(time.Millisecond))
-	if b.cfg.Replication.FollowerReads() {
-		loop.Sleep(ctx, redirectGrace)
-	}
+	b.redirectClients(ctx, before)
 }
-
-// redirectGrace lets a stopping node redirect the consumers that it serves as a follower. franz-go does not leave one that is down.
-const redirectGrace = time.Second
 
 // close stops all components in reverse start order, skipping those that a failed start did not reach.
 func (b *Broker) close(clean bool) error {
