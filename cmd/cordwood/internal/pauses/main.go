@@ -36,7 +36,7 @@ func main() {
 	var opt options
 	flag.StringVar(&opt.binary, "binary", "bin/cordwood", "the build under test")
 	flag.StringVar(&opt.baseline, "baseline", "", "the build to compare with; empty: no comparison")
-	flag.StringVar(&opt.kafka, "kafka", "", "path of kafka.sh: also measure the restart and the kill on Apache Kafka")
+	flag.StringVar(&opt.kafka, "kafka", "", "path of kafka.sh: also measure the restart, the election and the kill on Apache Kafka")
 	flag.StringVar(&opt.events, "events", "", "regular expression for the whole names of the events to run; empty: all but calibration")
 	flag.IntVar(&opt.rounds, "rounds", 3, "runs of each event on each build")
 	flag.IntVar(&opt.confirm, "confirm", 2, "further rounds of the events that have regressed, before the verdict")

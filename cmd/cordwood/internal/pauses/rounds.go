@@ -77,7 +77,7 @@ func (s *series) runGroup(ctx context.Context, b *build, group []scenarios.Event
 		return
 	}
 	if b == s.kafka {
-		group = slices.DeleteFunc(slices.Clone(group), func(e scenarios.Event) bool { return !e.RunsOnKafka() })
+		group = slices.DeleteFunc(slices.Clone(group), func(e scenarios.Event) bool { return !e.OnKafka })
 	}
 	results := make([]result, len(group))
 	var runs sync.WaitGroup

@@ -21,8 +21,9 @@ const (
 	eventTimeout = 35 * time.Second
 	// movedBytes is the size of a partition when its move begins.
 	movedBytes = 30 << 20
-	// moveThrottle, in bytes per second, stands in for a network. On loopback the copy would end before the log has grown.
-	moveThrottle = 3 << 20
+	// moveThrottle is the bytes per second that each new replica's node fetches. It stands in for a network: on loopback the copy
+	// would end before the log has grown. The throttle of a reassignment would not do, because it exempts new records.
+	moveThrottle = 8 << 20
 	// PlantedPause is how long the event Calibration freezes all nodes.
 	PlantedPause = 2 * time.Second
 )
@@ -36,9 +37,10 @@ type Event struct {
 	Planned bool // an operation, not a fault
 	// Waits means that most of its time is spent in timeouts. It has a light load, so that several such events can run at once.
 	Waits bool
-	// Portable means that it needs only signals. It also runs with the other clients, and on Kafka.
-	Portable bool
+	// OnKafka means that it needs nothing that only Cordwood has.
+	OnKafka bool
 
+	allClients   bool // it also runs with the relays
 	slowFollower bool
 	diskRules    bool // it needs dev_mode
 	moves        bool // the topic of each rule has one large partition
@@ -52,26 +54,24 @@ var Calibration = Event{Name: "calibration", cause: (*pauseRun).freezeAll}
 // Events returns every event, alone and beside a slow follower, in the order of the report.
 func Events() (all []Event) {
 	for _, e := range []Event{
-		{Name: "restart", Planned: true, Portable: true, cause: (*pauseRun).restart},
+		{Name: "restart", Planned: true, OnKafka: true, allClients: true, cause: (*pauseRun).restart},
 		{Name: "drain", Planned: true, cause: (*pauseRun).drain},
-		{Name: "election", Planned: true, cause: (*pauseRun).elect},
+		{Name: "election", Planned: true, OnKafka: true, cause: (*pauseRun).elect},
 		{Name: "move", Planned: true, moves: true, cause: (*pauseRun).move},
 		{Name: "rule", Planned: true, cause: (*pauseRun).changeRule},
 		{Name: "durability", Planned: true, cause: (*pauseRun).changeDurability},
-		{Name: "kill", Portable: true, cause: (*pauseRun).kill},
+		{Name: "kill", OnKafka: true, allClients: true, cause: (*pauseRun).kill},
 		{Name: "hung-process", Waits: true, cause: (*pauseRun).hangProcess},
 		{Name: "hung-disk", Waits: true, diskRules: true, cause: (*pauseRun).hangDisk},
 	} {
 		slow := e
 		slow.Name += "-slow"
 		slow.slowFollower = true
+		slow.OnKafka = false
 		all = append(all, e, slow)
 	}
 	return all
 }
-
-// RunsOnKafka reports whether the event needs nothing that only Cordwood has.
-func (e Event) RunsOnKafka() bool { return e.Portable && !e.slowFollower }
 
 // restart restarts the three replicas in turn. One of them is the controller.
 func (r *pauseRun) restart(ctx context.Context) error {
@@ -118,12 +118,24 @@ func (r *pauseRun) elect(ctx context.Context) error {
 			if replicas[0] != r.target {
 				continue
 			}
-			if err := r.admin.Elect(limited, client.Election{Topic: topic, Partition: int32(number), To: r.peer}); err != nil {
+			if err := r.electPeer(limited, topic, int32(number)); err != nil {
 				return unfinished(err)
 			}
 		}
 	}
 	return r.awaitReplaced(ctx, r.ruleTopics())
+}
+
+func (r *pauseRun) electPeer(ctx context.Context, topic string, partition int32) error {
+	election := client.Election{Topic: topic, Partition: partition, To: r.peer}
+	if r.cordwood == nil { // Kafka elects only the preferred replica
+		reordered := map[int32][]int32{partition: {r.peer, r.target, r.slow}}
+		if err := r.admin.Reassign(ctx, topic, reordered, client.ChangeOptions{}); err != nil {
+			return err
+		}
+		election.To = metadata.NoNode
+	}
+	return r.admin.Elect(ctx, election)
 }
 
 // move replaces both followers of each rule's partition.
@@ -132,7 +144,7 @@ func (r *pauseRun) move(ctx context.Context) error {
 	limited, cancel := context.WithTimeout(ctx, eventTimeout)
 	defer cancel()
 	for _, topic := range r.ruleTopics() {
-		if err := r.admin.ReassignThrottled(limited, topic, map[int32][]int32{0: to}, moveThrottle, client.ChangeOptions{}); err != nil {
+		if err := r.admin.Reassign(limited, topic, map[int32][]int32{0: to}, client.ChangeOptions{}); err != nil {
 			return err
 		}
 	}

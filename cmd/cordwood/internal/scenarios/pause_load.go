@@ -72,7 +72,7 @@ func (r *pauseRun) planTopics() (topics []pauseTopic) {
 			t.assignment = r.assignment(1)
 		}
 		topics = append(topics, t)
-		if !r.Portable {
+		if !r.allClients {
 			continue
 		}
 		for _, relay := range r.opt.Relays {
@@ -118,6 +118,21 @@ func (r *pauseRun) createTopics(ctx context.Context) error {
 		topics = append(topics, client.NewTopic{Name: t.name, Partitions: -1, Replication: -1, Assignment: t.assignment, Settings: settings})
 	}
 	return topicErrors(r.admin.CreateTopics(ctx, topics, client.ChangeOptions{}))
+}
+
+// throttleSpares limits the rate at which the spare nodes copy each rule's topic.
+func (r *pauseRun) throttleSpares(ctx context.Context) error {
+	nodes, err := r.admin.Cluster(ctx)
+	if err != nil {
+		return err
+	}
+	rate := []client.Setting{{Name: metadata.SettingFollowerRate, Value: strconv.Itoa(moveThrottle)}}
+	for _, id := range r.spares {
+		if err := r.admin.AlterBrokerConfigs(ctx, nodes, id, rate, nil, client.ChangeOptions{}); err != nil {
+			return err
+		}
+	}
+	return r.alter(ctx, r.ruleTopics(), metadata.SettingFollowerThrottled, "*")
 }
 
 // fill writes movedBytes of unmeasured records to each rule's topic.

@@ -11,6 +11,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kgo"
 )
@@ -31,10 +32,11 @@ type Relay struct {
 
 // relayClient is a running Relay.
 type relayClient struct {
-	cmd   *exec.Cmd
-	keys  io.Writer
-	seen  *consumption
-	ended chan struct{} // closed when the process has exited
+	cmd    *exec.Cmd
+	keys   io.Writer
+	output io.Closer
+	seen   *consumption
+	ended  chan struct{} // closed when the process has exited
 
 	mu      sync.Mutex
 	pending map[string]func(*kgo.Record, error) // by key
@@ -45,6 +47,7 @@ func (r Relay) connect(seeds []string, topic string, seen *consumption) (produce
 	cmd := exec.Command(r.Command[0], args...)
 	var log strings.Builder
 	cmd.Stderr = &log
+	cmd.WaitDelay = time.Second
 	keys, err := cmd.StdinPipe()
 	if err != nil {
 		return nil, err
@@ -56,7 +59,8 @@ func (r Relay) connect(seeds []string, topic string, seen *consumption) (produce
 	if err := cmd.Start(); err != nil {
 		return nil, err
 	}
-	c := &relayClient{cmd: cmd, keys: keys, seen: seen, ended: make(chan struct{}), pending: map[string]func(*kgo.Record, error){}}
+	c := &relayClient{cmd: cmd, keys: keys, output: output, seen: seen, ended: make(chan struct{}),
+		pending: map[string]func(*kgo.Record, error){}}
 	go func() {
 		defer close(c.ended)
 		lines := bufio.NewScanner(output)
@@ -116,5 +120,6 @@ func (c *relayClient) Produce(_ context.Context, r *kgo.Record, done func(*kgo.R
 
 func (c *relayClient) Close() {
 	_ = c.cmd.Process.Kill() // fails if it has exited
+	_ = c.output.Close()     // a child of the process may hold the other end
 	<-c.ended
 }

@@ -21,10 +21,9 @@ const (
 	metadataAge = 5200 * time.Millisecond
 	// aftermath extends the measured window beyond the cluster's reaction.
 	aftermath = time.Second
-	// clientTimeout bounds the wait for the window's records. franz-go gives up on a hung node after 20 s.
-	clientTimeout = 30 * time.Second
-	// unfinishedTimeout replaces it after an event that has used up its own timeout.
-	unfinishedTimeout = 5 * time.Second
+	// giveUpAfter is the time from the start of an event until outstanding records count as waiting for Never. franz-go gives up on
+	// a request to a hung node after 20 s, and may send another one.
+	giveUpAfter = time.Minute
 )
 
 // PauseOptions configure MeasurePauses.
@@ -32,7 +31,7 @@ type PauseOptions struct {
 	Binary string                 // path of the cordwood binary
 	Kafka  func(dir string) Kafka // if set, the event runs on Kafka instead
 	Dir    string                 // for the nodes; it is emptied first, and left to the caller
-	Relays []Relay                // further clients of portable events
+	Relays []Relay                // further clients of the restart and the kill
 }
 
 // MeasurePauses causes an event on a new cluster under load, and leaves no process behind. After an error, all figures are unknown.
@@ -108,7 +107,7 @@ func (r *pauseRun) prepareCluster(ctx context.Context) (err error) {
 		return err
 	}
 	if r.moves {
-		if err := r.fill(ctx); err != nil {
+		if err := errors.Join(r.fill(ctx), r.throttleSpares(ctx)); err != nil {
 			return err
 		}
 	}
@@ -207,16 +206,15 @@ func (r *pauseRun) measure(ctx context.Context) (Pauses, error) {
 	from := r.now()
 	err := r.cause(r, ctx)
 	pauses := Pauses{Took: r.now() - from}
-	limit := clientTimeout
 	switch {
 	case errors.Is(err, errUnfinished):
 		pauses.Unfinished = err.Error()
-		limit = max(unfinishedTimeout, clientTimeout-pauses.Took)
 	case err != nil:
 		return Pauses{}, err
 	}
 	window := span{from, r.now() + aftermath}
-	_ = r.awaitComplete(ctx, window.to, limit) // what is still outstanding waits for Never
+	limit := max(giveUpAfter-pauses.Took, giveUpAfter-eventTimeout) // an event of several steps may outlast giveUpAfter
+	_ = r.awaitComplete(ctx, window.to, limit)                      // what is still outstanding waits for Never
 	var observations []observation
 	for _, s := range r.streams {
 		o := s.observe(window.to)
@@ -229,6 +227,9 @@ func (r *pauseRun) measure(ctx context.Context) (Pauses, error) {
 		}
 	}
 	r.readBack(ctx, observations, pauses.Cells)
+	if r.cordwood != nil { // if a node has exited by itself, the figures describe another event
+		return pauses, r.cordwood.WaitReady(ctx, recoveryTimeout)
+	}
 	return pauses, nil
 }
 

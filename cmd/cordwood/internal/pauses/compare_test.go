@@ -1,0 +1,126 @@
+package main
+
+import (
+	"testing"
+	"time"
+
+	"github.com/stretchr/testify/require"
+
+	"cordwood/cmd/cordwood/internal/scenarios"
+)
+
+const (
+	ms    = time.Millisecond
+	never = scenarios.Never
+)
+
+var (
+	quorum  = scenarios.Stream{Client: scenarios.Franz, Subject: "quorum"}
+	restart = []scenarios.Event{{Name: "restart", Planned: true}}
+)
+
+func TestRegressionIsTwiceAsLongAndASecondLonger(t *testing.T) {
+	for _, tt := range []struct {
+		wait, baseline time.Duration
+		regressed      bool
+	}{
+		{1099 * ms, 100 * ms, false}, {1100 * ms, 100 * ms, true},
+		{5999 * ms, 3000 * ms, false}, {6000 * ms, 3000 * ms, true},
+		{never, 50 * time.Second, true}, {never, never, false}, {time.Second, never, false}, {0, 0, false},
+	} {
+		require.Equal(t, tt.regressed, hasRegressed(tt.wait, tt.baseline), "%v after %v", tt.wait, tt.baseline)
+	}
+}
+
+func TestMedianKeepsUnboundedWaits(t *testing.T) {
+	require.Equal(t, 2*ms, median([]time.Duration{never, ms, 2 * ms}))
+	require.Equal(t, never, median([]time.Duration{never, ms, never}))
+	require.Equal(t, never, median([]time.Duration{never, ms}))
+}
+
+func measured(c scenarios.Cell) result {
+	c.Stream = quorum
+	return result{Pauses: scenarios.Pauses{Cells: []scenarios.Cell{c}}}
+}
+
+func deliveries(waits ...time.Duration) (runs []result) {
+	for _, wait := range waits {
+		runs = append(runs, measured(scenarios.Cell{Ack: 100 * ms, Delivery: wait}))
+	}
+	return runs
+}
+
+func seriesOf(tested, baseline []result) *series {
+	s := newSeries(&options{binary: "bin/new", baseline: "bin/old"}, "")
+	s.tested.Runs["restart"] = tested
+	s.baseline.Runs["restart"] = baseline
+	return s
+}
+
+func TestVerdict(t *testing.T) {
+	fast := deliveries(200*ms, 200*ms, 200*ms)
+	unfinished := []result{{Pauses: scenarios.Pauses{Unfinished: "the event did not finish"}}}
+	for _, tt := range []struct {
+		name             string
+		tested, baseline []result
+		failures         []string
+	}{
+		{"one slow round", deliveries(200*ms, 5000*ms, 300*ms), fast, nil},
+		{"two slow rounds", deliveries(6000*ms, 5000*ms, 300*ms), fast,
+			[]string{"restart, franz-go, quorum: the wait for delivery is 5.00 s, and 0.20 s on the baseline"}},
+		{"no acknowledgement", []result{measured(scenarios.Cell{Ack: never})}, fast,
+			[]string{"restart, franz-go, quorum: the wait for an acknowledgement is unbounded, and 0.10 s on the baseline"}},
+		{"a loss in one round", append(deliveries(ms, ms), measured(scenarios.Cell{Lost: 2})), fast,
+			[]string{"restart, round 3, new: franz-go, quorum: 2 acknowledged records are lost"}},
+		{"an unknown loss", []result{measured(scenarios.Cell{LostUnknown: "no leader"})}, fast,
+			[]string{"restart, round 1, new: franz-go, quorum: the loss is unknown: no leader"}},
+		{"an unknown run", append(deliveries(ms), result{Error: "no port"}), fast, []string{"restart, round 2, new: unknown: no port"}},
+		{"an unknown baseline", fast, []result{{Error: "no port"}}, []string{"restart, round 1, old (baseline): unknown: no port"}},
+		{"an unfinished event", unfinished, fast, []string{"restart, round 1, new: the event did not finish"}},
+		{"an unfinished baseline", fast, unfinished, nil},
+	} {
+		t.Run(tt.name, func(t *testing.T) {
+			failures, _ := seriesOf(tt.tested, tt.baseline).verdict(restart)
+			require.Equal(t, tt.failures, failures)
+		})
+	}
+}
+
+func TestReasonExplainsOnlyItsCellBaselineAndLength(t *testing.T) {
+	const regression = "restart, franz-go, quorum: the wait for delivery is 2.00 s, and 0.20 s on the baseline"
+	s := seriesOf(deliveries(2000*ms), deliveries(200*ms))
+	listed := reason{baseline: "old", event: "restart", stream: quorum, upTo: 2000 * ms, why: "it waits for the successor"}
+	failures, explained := s.regressions("restart", []reason{listed})
+	require.Empty(t, failures)
+	require.Equal(t, []string{regression + ": it waits for the successor"}, explained)
+
+	for _, change := range []func(*reason){
+		func(r *reason) { r.baseline = "older" },
+		func(r *reason) { r.event = "drain" },
+		func(r *reason) { r.stream.Subject = "isr" },
+		func(r *reason) { r.upTo = 1999 * ms },
+	} {
+		other := listed
+		change(&other)
+		failures, explained := s.regressions("restart", []reason{other})
+		require.Equal(t, []string{regression}, failures)
+		require.Empty(t, explained)
+	}
+}
+
+func TestTableMarksPlannedOperationsAndMissingEvidence(t *testing.T) {
+	b := &build{Runs: map[string][]result{
+		"restart":  deliveries(1010 * ms),
+		"election": deliveries(1000 * ms),
+		"drain":    {{Error: "no port"}},
+		"kill":     {measured(scenarios.Cell{Ack: never, Delivery: never, Errors: 2, LostUnknown: "no leader"})},
+	}}
+	events := []scenarios.Event{restart[0], {Name: "election", Planned: true}, {Name: "drain", Planned: true}, {Name: "kill"}}
+	require.Equal(t, `| event | client | isr | quorum | uninvolved | offset commits | transactions |
+|---|---|---|---|---|---|---|
+| restart | franz-go |  | **0.10 / 1.01** |  |  |  |
+| election | franz-go |  | 0.10 / 1.00 |  |  |  |
+| drain |  | unknown | unknown | unknown | unknown | unknown |
+| kill | franz-go |  | never / never, errors: 2, lost: unknown |  |  |  |
+`, b.table(events))
+}
