@@ -205,9 +205,22 @@ func (p *Partition) apply(e partition.Effects) {
 		p.node.ready(*e.Ready)
 	}
 	p.updatePause()
-	if !p.watched && p.leader.NeedsTick(p.node.brokers(), p.log) {
+	if !p.watched && p.needsTick() {
 		p.watched = true
 		p.node.watch(p)
+	}
+}
+
+// needsTick reports whether the leader has timeouts to check. A follower that a write waits for may fall silent. The caller holds mu.
+func (p *Partition) needsTick() bool {
+	return p.waits.Len() > 0 || p.leader.NeedsTick(p.node.brokers(), p.log)
+}
+
+// failUnacknowledgeable fails the writes that the live replicas can no longer acknowledge. The caller holds mu and leads.
+func (p *Partition) failUnacknowledgeable(now time.Time) {
+	if p.waits.Len() > 0 {
+		p.refreshLastFetch(p.leader)
+		p.waits.FailUnacknowledgeable(p.leader, p.node.brokers(), p.log, now, finish)
 	}
 }
 
@@ -252,17 +265,22 @@ func (p *Partition) Tick() bool {
 	}
 	p.refreshLastFetch(p.leader)
 	p.apply(p.leader.Tick(p.node.brokers(), p.log, now))
-	p.watched = p.leader.NeedsTick(p.node.brokers(), p.log)
+	p.failUnacknowledgeable(now)
+	p.watched = p.needsTick()
 	return p.watched
 }
 
-// resumeTicks schedules a Tick after a broker has changed, which may let one of its replicas be certified or join the ISR. It also
-// wakes DeleteRecords calls, which stop waiting for a replica once its broker is fenced.
+// resumeTicks schedules a Tick after a broker has changed, which may let one of its replicas be certified or join the ISR. It also ends
+// the waits of writes and DeleteRecords calls for a replica whose broker is fenced.
 func (p *Partition) resumeTicks() {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	p.notifyLogStartWaiters()
-	if !p.watched && p.leader != nil && p.leader.Ticking(p.log) {
+	if p.leader == nil {
+		return
+	}
+	p.failUnacknowledgeable(p.node.now())
+	if !p.watched && p.leader.Ticking(p.log) {
 		p.watched = true
 		p.node.watch(p)
 	}

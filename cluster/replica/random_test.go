@@ -157,8 +157,8 @@ func (w *walker) answer(s *sent, a partition.ProduceResult) {
 			w.idem.seq)
 		w.idem.epoch++
 		w.idem.seq, w.idem.names, w.idem.losses = 0, nil, w.losses
-	case errors.Is(a.Err, partition.ErrNotLeader), errors.Is(a.Err, partition.ErrNotEnoughReplicas), errors.Is(a.Err,
-		partition.ErrUnknownPartition):
+	case errors.Is(a.Err, partition.ErrNotLeader), errors.Is(a.Err, partition.ErrNotEnoughReplicas),
+		errors.Is(a.Err, partition.ErrNotEnoughReplicasAppend), errors.Is(a.Err, partition.ErrUnknownPartition):
 	default:
 		w.t.Fatalf("produce: %v", a.Err)
 	}

@@ -23,7 +23,10 @@ func (m *Manager) Reports(ids []record.PartitionID) []metadata.ReplicaReportItem
 // Report returns this replica's log end, after it has fenced all earlier epochs. ok is false if the log must be synced first; the
 // report follows the fsync then.
 func (p *Partition) Report() (r metadata.ReplicaReportItem, ok bool) {
-	p.writeMu.Lock() // an append in flight ends first
+	if !p.mayReport() {
+		return r, false // without waiting for an append in flight: if its disk hangs, so would the node's heartbeats
+	}
+	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
 	p.mu.Lock()
 	defer p.mu.Unlock()
@@ -33,6 +36,12 @@ func (p *Partition) Report() (r metadata.ReplicaReportItem, ok bool) {
 		p.node.flush(p)
 	}
 	return r, ok
+}
+
+func (p *Partition) mayReport() bool {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return p.may(toReport)
 }
 
 // reportForElection sends an unsolicited report under the quorum rule. The caller holds writeMu and mu.

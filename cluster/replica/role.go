@@ -60,6 +60,9 @@ func (p *Partition) hasUnusedEpoch(role partition.Role) bool {
 func (p *Partition) changeRole(rec *metadata.Partition, t partition.Transition, now time.Time) (removed bool, err error) {
 	p.writeMu.Lock()
 	defer p.writeMu.Unlock()
+	if t.StartLeading { // if this hangs, no append follows that would reveal the disk
+		defer p.node.beginDiskCall().end()
+	}
 	if t.Loss && t.Role != partition.RoleRemoved {
 		err = p.resolvePartialLog(rec, t.Chosen) // before SetLoss: a restart in between applies the loss again
 		if err == nil && !t.Chosen {
@@ -150,6 +153,7 @@ func (p *Partition) updateInEpoch(old, rec *metadata.Partition, role partition.R
 			p.acks.steady.Charge(now, leaderView{p})
 		}
 		p.apply(p.leader.OnView(rec, p.node.brokers(), p.log, now))
+		p.failUnacknowledgeable(now)
 		p.trackAcks(partition.ByRecord)
 		p.notifyLogStartWaiters()
 	}
@@ -196,6 +200,9 @@ func (p *Partition) appendPendingMarker(now time.Time) error {
 	leader := p.leader
 	wanted := leader != nil && leader.WantsMarker(p.log)
 	p.markerPending = wanted
+	if wanted {
+		p.refreshLastFetch(leader) // as before any append: a follower's session shows nothing while records are on their way to it
+	}
 	p.mu.Unlock()
 	if !wanted {
 		return nil

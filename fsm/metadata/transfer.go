@@ -12,4 +12,16 @@ type LeaderTransfer struct {
 	PauseMS     int32              `json:"pauseMs,omitempty"` // the leader resumes appends after this timeout
 	// PartitionEpoch is set in the leader's report that it is ready, which holds only in that partition epoch. Earlier releases leave it out.
 	PartitionEpoch *int32 `json:"partitionEpoch,omitempty"`
+	// Terms may be set in the controller's request. Earlier releases ignore them.
+	Terms *TransferTerms `json:"terms,omitempty"`
+	// Stopping marks a report that the controller has not requested: the leader is shutting down. Earlier releases ignore the report.
+	Stopping bool `json:"stopping,omitempty"`
+}
+
+// TransferTerms say how much freedom a leader has in a transfer.
+type TransferTerms struct {
+	// Alternatives may succeed the leader in place of LeaderTransfer.To. The leader's report names the one that has caught up.
+	Alternatives []int32 `json:"alternatives,omitempty"`
+	// Optional means that the leader stays if it does not report in time.
+	Optional bool `json:"optional,omitempty"`
 }

@@ -41,24 +41,33 @@ func (l *Leader) Admit(acks Acks, brokers Brokers, now time.Time) error {
 	if acks.Copies < 0 || int(acks.Copies) > len(l.rec.Replicas) {
 		return ErrInvalidAcks
 	}
-	if l.needsCommit(acks) {
-		if len(l.rec.Missing) > 0 {
-			return ErrRecordsMissing
-		}
-		if l.underMinISR() {
-			return ErrNotEnoughReplicas
-		}
-		if l.rec.Rule != metadata.RuleISR && !l.quorumCanCopy(brokers, now) {
-			return ErrNotEnoughReplicas
-		}
+	if l.needsCommit(acks) && len(l.rec.Missing) > 0 {
+		return ErrRecordsMissing
 	}
-	if acks.Copies > 1 && l.countCanCopy(l.rec.Replicas, brokers, now) < int(acks.Copies) {
-		return ErrNotEnoughReplicas
-	}
-	if !l.hasRecentFetches(now) {
+	canCopy := func(id int32) bool { return l.canCopy(id, brokers, now) }
+	if !l.enoughReplicas(acks, canCopy) || !l.hasRecentFetches(now) {
 		return ErrNotEnoughReplicas
 	}
 	return nil
+}
+
+// mayAcknowledge reports whether an appended batch can still get what it waits for; last is the offset of its last record.
+func (l *Leader) mayAcknowledge(acks Acks, last int64, brokers Brokers, f Facts, now time.Time) bool {
+	holdsOrCanCopy := func(id int32) bool { return id == l.me || l.positionOf(id, f) > last || l.canCopy(id, brokers, now) }
+	return l.enoughReplicas(acks, holdsOrCanCopy)
+}
+
+// enoughReplicas reports whether a write is acknowledged once the replicas for which counts returns true hold it.
+func (l *Leader) enoughReplicas(acks Acks, counts func(id int32) bool) bool {
+	if l.needsCommit(acks) {
+		if l.underMinISR() {
+			return false
+		}
+		if l.rec.Rule != metadata.RuleISR && !l.isWriteQuorum(counts) {
+			return false
+		}
+	}
+	return acks.Copies <= 1 || countIn(l.rec.Replicas, counts) >= int(acks.Copies)
 }
 
 // underMinISR reports whether the isr rule applies and the ISR is too small for it to commit.
@@ -66,20 +75,20 @@ func (l *Leader) underMinISR() bool {
 	return l.rec.Rule != metadata.RuleQuorum && len(l.rec.ISR) < int(l.rec.MinISR)
 }
 
-// quorumCanCopy reports whether a write quorum can copy a new batch; during joint consensus, of both replica sets.
-func (l *Leader) quorumCanCopy(brokers Brokers, now time.Time) bool {
+// isWriteQuorum reports whether the replicas for which counts returns true are a write quorum; during joint consensus, of both sets.
+func (l *Leader) isWriteQuorum(counts func(id int32) bool) bool {
 	for _, set := range [...][]int32{l.rec.Replicas, l.rec.NewReplicas} {
-		if len(set) > 0 && l.countCanCopy(set, brokers, now) < metadata.WriteQuorum(len(set), l.rec.MinISR) {
+		if len(set) > 0 && countIn(set, counts) < metadata.WriteQuorum(len(set), l.rec.MinISR) {
 			return false
 		}
 	}
 	return true
 }
 
-func (l *Leader) countCanCopy(set []int32, brokers Brokers, now time.Time) int {
+func countIn(set []int32, counts func(id int32) bool) int {
 	n := 0
 	for _, id := range set {
-		if l.canCopy(id, brokers, now) {
+		if counts(id) {
 			n++
 		}
 	}
@@ -96,16 +105,15 @@ func (l *Leader) canCopy(id int32, brokers Brokers, now time.Time) bool {
 	if id == l.me {
 		return true
 	}
-	behind := m.off < l.lastEnd
 	quarantined := slices.ContainsFunc(l.rec.Missing, func(r metadata.Missing) bool { return r.Replica == id })
 	switch {
-	case quarantined, behind && m.diskFull:
+	case quarantined, m.diskFull && m.off < l.lastEnd:
 		return false
 	case now.Sub(l.since) <= l.opt.LagMax: // too early in this epoch to call it silent or lagging
 		return true
 	}
 	silent := now.Sub(m.lastFetch) > l.opt.LagMax
-	lagging := behind && now.Sub(m.lastCaughtUp) > l.opt.LagMax
+	lagging := l.lagTime(m, now) > l.opt.LagMax
 	return !silent && !lagging
 }
 

@@ -44,6 +44,9 @@ func (l *Leader) certify(m *progress, brokers Brokers, now time.Time) Effects {
 	if certified || m.off < m.certPoint {
 		return Effects{}
 	}
+	if l.isObserver(m.id) && !l.observerMayVote(m, now) {
+		return Effects{}
+	}
 	requestedRecently := !m.certifiedAt.IsZero() && now.Sub(m.certifiedAt) < l.opt.Retry
 	if requestedRecently {
 		return Effects{}

@@ -82,7 +82,7 @@ func (l *Leader) unflushed(f Facts) bool {
 
 // OnMarker must be called after appending the epoch marker requested by Effects.Marker.
 func (l *Leader) OnMarker(brokers Brokers, f Facts, now time.Time) Effects {
-	l.lastEnd = f.EndOffset()
+	l.noteLogEnd(f, now)
 	if changeOf(l.rec) == changeRule && l.change.point < 0 {
 		l.change.point = f.EndOffset()
 	}

@@ -21,6 +21,7 @@
 //   - isr.go: ISR shrink and expansion. A proposal joins the maximal ISR at once; only a newer partition record clears it.
 //   - epoch_marker.go: how a new leader commits the records of older epochs.
 //   - certify.go: when a replica that may have lost records can vote again.
+//   - observers.go: when a replica that a reassignment adds can begin to vote without delaying commits.
 //   - compaction.go: when replicas of a compacted topic may remove tombstones.
 //   - change.go: changes of commit rule, durability and replicas, and when they are complete.
 //   - transfer.go: how a leader prepares for a planned change of leader, so that no acknowledged write is lost.

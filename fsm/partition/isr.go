@@ -9,7 +9,7 @@ import (
 
 // Tick removes lagging replicas from the ISR and retries pending proposals and certifications. Call it while Ticking reports true.
 func (l *Leader) Tick(brokers Brokers, f Facts, now time.Time) Effects {
-	l.endExpiredPause(now)
+	l.advancePause(now)
 	e := l.endExpiredWaits(f, now)
 	e.merge(l.reportReady(brokers, f))
 	e.merge(l.requestMarker(brokers, f, now))
@@ -97,7 +97,7 @@ func (l *Leader) desiredISR(brokers Brokers, f Facts, now time.Time) []int32 {
 		switch {
 		case m.id == l.me:
 			want = append(want, m.id)
-		case l.delaysTransfer(m.id, brokers, f, now):
+		case l.delaysTransfer(m.id, brokers, f):
 		case slices.Contains(l.rec.ISR, m.id):
 			if !m.silent && !l.lagging(m, f, now) {
 				want = append(want, m.id)
@@ -111,7 +111,16 @@ func (l *Leader) desiredISR(brokers Brokers, f Facts, now time.Time) []int32 {
 
 // lagging reports whether an in-sync replica has been behind the log end for too long, or has no disk space to catch up.
 func (l *Leader) lagging(m *progress, f Facts, now time.Time) bool {
-	return l.positionOf(m.id, f) < f.EndOffset() && (m.diskFull || now.Sub(m.lastCaughtUp) > l.opt.LagMax)
+	return m.diskFull && l.positionOf(m.id, f) < f.EndOffset() || l.lagTime(m, now) > l.opt.LagMax
+}
+
+// lagTime returns for how long a follower has been behind the log end. It goes by lastEnd, not by the log itself: in an idle partition
+// lastCaughtUp is old until noteLogEnd has seen the append, and a Tick may come before that.
+func (l *Leader) lagTime(m *progress, now time.Time) time.Duration {
+	if m.off >= l.lastEnd {
+		return 0
+	}
+	return now.Sub(m.lastCaughtUp)
 }
 
 // mayJoin reports whether a replica may be added to the ISR.

@@ -120,7 +120,7 @@ func (l *Leader) WouldAccept(rule metadata.CommitRule, brokers Brokers, now time
 	enough := len(l.rec.ISR) >= needed
 	if rule == metadata.RuleQuorum {
 		needed = metadata.WriteQuorum(len(l.rec.Replicas), l.rec.MinISR)
-		enough = l.quorumCanCopy(brokers, now)
+		enough = l.isWriteQuorum(func(id int32) bool { return l.canCopy(id, brokers, now) })
 	}
 	return enough && l.fetchedWithin(l.opt.LagMax, needed-1, now)
 }

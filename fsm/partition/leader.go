@@ -17,7 +17,7 @@ type Leader struct {
 	rec        *metadata.Partition // latest applied partition record of this leader epoch
 	epochStart int64               // log end when this epoch began, before its epoch marker
 	tail       tailRule            // how the records below epochStart commit
-	lastEnd    int64               // log end offset as of the last OnAppend
+	lastEnd    int64               // log end offset as of the last noteLogEnd
 	hw         int64               // high watermark; never decreases or exceeds the log end offset
 	since      time.Time           // when this epoch began
 	match      []progress
@@ -170,18 +170,23 @@ func (l *Leader) OnView(rec *metadata.Partition, brokers Brokers, f Facts, now t
 	return e
 }
 
-// OnAppend must be called after each append. A follower that was caught up starts to lag now.
+// OnAppend must be called after each append.
 func (l *Leader) OnAppend(f Facts, now time.Time) Effects {
+	l.noteLogEnd(f, now)
+	l.transfer.appending = false
+	e := l.advance(f)
+	e.Flush = l.unflushed(f)
+	return e
+}
+
+// noteLogEnd runs whenever the log has grown. A follower that was caught up starts to lag now.
+func (l *Leader) noteLogEnd(f Facts, now time.Time) {
 	for i := range l.match {
 		if m := &l.match[i]; m.brokerEpoch != 0 && m.off >= l.lastEnd {
 			m.lastCaughtUp = now
 		}
 	}
 	l.lastEnd = f.EndOffset()
-	l.transfer.appending = false
-	e := l.advance(f)
-	e.Flush = l.unflushed(f)
-	return e
 }
 
 // Heard updates a follower's last fetch time for an incremental fetch that omitted this partition because it was unchanged.

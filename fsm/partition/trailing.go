@@ -21,7 +21,8 @@ func (l *Leader) trailLimit() time.Duration { return l.opt.LagMax / 5 }
 
 // trackTrailing runs after a replica's match offset has changed, before the high watermark advances.
 func (l *Leader) trackTrailing(m *progress, brokers Brokers, now time.Time) {
-	if l.inMaximalISR(m.id) || !l.mayJoinOnceCaughtUp(m, brokers) || !l.caughtUpRecently(m, now) {
+	waitsToJoin := !l.inMaximalISR(m.id) && l.mayJoinOnceCaughtUp(m, brokers) || l.isObserver(m.id)
+	if !waitsToJoin || !l.caughtUpRecently(m, now) {
 		m.trailingSince, m.awaitedUntil = time.Time{}, time.Time{}
 		return
 	}

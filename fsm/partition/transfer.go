@@ -12,8 +12,7 @@ import (
 //
 //  1. It pauses appends, and from now on acknowledges only committed writes, which no clean election loses.
 //  2. It waits until no append is in flight, and every replica that can be elected has the whole log: all ISR members, or a majority
-//     under the quorum rule. The successor alone would not do, because it may be stopping too. So that one slow ISR member does not
-//     hold up the change, the leader removes it from the ISR once a successor has the log (delaysTransfer).
+//     under the quorum rule. The successor alone would not do, because it may be stopping too.
 //  3. Only then it allows the change: it reports that it is ready (BeginTransfer), finishes the reassignment that removes it
 //     (mayLeaveReplicas), or lets its node request a controlled shutdown (BeginShutdown).
 //
@@ -21,6 +20,16 @@ import (
 // not bring weak acknowledgements back. Instead, the report names the partition epoch, and the election is a compare-and-set on it, as
 // FinishChange is. The leader acknowledges weak writes again once it has applied a later partition epoch, in which that election is
 // rejected. To cancel a transfer it proposes an ISR, changed or not, which raises the partition epoch. A shutdown is never cancelled.
+//
+// One slow disk or follower must not hold up step 2. So once two fifths of the pause have passed, the transfer is overdue:
+//
+//   - An append that is still in flight no longer counts. Its write is acknowledged only if it commits, so an election may drop it.
+//   - If a successor has the whole log, the ISR members that do not are removed (delaysTransfer), provided that min.insync.replicas
+//     remain after the change. Otherwise the next leader would have to refuse writes. So they stay in the ISR, and unless the transfer is
+//     optional the leader reports that successor anyway: the alternative is an election that may choose one of them. A stopping leader
+//     reports it without a request.
+//
+// fsm/control/transfers.go has the controller's side, and what happens if no report comes.
 
 // leavePause bounds the pause of a leader that a reassignment removes.
 const leavePause = time.Second
@@ -28,12 +37,25 @@ const leavePause = time.Second
 // noPartitionEpoch is below every partition epoch.
 const noPartitionEpoch int32 = -1
 
+// pauseStage is how far a pause has progressed. Only Tick advances it.
+type pauseStage uint8
+
+const (
+	pauseBegun   pauseStage = iota
+	pauseOverdue            // the rest leaves time for a Tick, the new ISR and the election
+	// pauseUnanswered is reached only by a stopping leader, which extends its pause. The controller has not acted on its report, perhaps
+	// because it is of an earlier release. Only removing the lagging followers from the ISR can now protect the acknowledged records.
+	pauseUnanswered
+)
+
 // transfer is a leader's preparation for a planned change of leader.
 type transfer struct {
-	pausedUntil time.Time                // zero unless appends are paused
-	dropLagAt   time.Time                // during a pause: from then on, lagging followers leave the ISR
+	pausedUntil time.Time     // zero unless appends are paused
+	pausedAt    time.Time     // when that pause began
+	pauseLength time.Duration // for how long it began
+	stage       pauseStage
 	request     *metadata.LeaderTransfer // the controller's, until the pause ends
-	reported    bool                     // request was reported as ready
+	reported    bool                     // a successor was reported as ready, since the last request or pause began
 	readyPE     int32                    // partition epoch that the last ready report named
 	leavingPE   int32                    // partition epoch at which the leader last began to leave the replicas
 	leavingEnd  int64                    // log end offset at that moment
@@ -41,13 +63,33 @@ type transfer struct {
 	appending   bool                     // an admitted batch is being written
 }
 
-// BeginTransfer prepares the transfer that the controller has requested, in place of an earlier one. Effects.Ready follows once the
-// transferee has caught up, unless Tick ends the pause first.
+// BeginTransfer prepares the transfer that the controller has requested, in place of an earlier one. Effects.Ready follows once a
+// successor has caught up, unless Tick ends the pause first. It ignores an optional transfer for which all successors lag too much.
 func (l *Leader) BeginTransfer(request metadata.LeaderTransfer, brokers Brokers, f Facts, now time.Time) Effects {
+	length := time.Duration(request.PauseMS) * time.Millisecond
+	mayCatchUp := func(id int32) bool {
+		m := l.member(id)
+		return m != nil && l.lagTime(m, now) <= length
+	}
+	if isOptional(&request) && !slices.ContainsFunc(successorsOf(&request), mayCatchUp) {
+		return Effects{}
+	}
 	l.transfer.request = &request
 	l.transfer.reported = false
-	l.pause(time.Duration(request.PauseMS)*time.Millisecond, now)
+	l.pause(length, now)
 	return l.reportReady(brokers, f)
+}
+
+func isOptional(request *metadata.LeaderTransfer) bool {
+	return request.Terms != nil && request.Terms.Optional
+}
+
+// successorsOf returns the replicas that a request allows as the next leader, best first.
+func successorsOf(request *metadata.LeaderTransfer) []int32 {
+	if request.Terms == nil {
+		return []int32{request.To}
+	}
+	return append([]int32{request.To}, request.Terms.Alternatives...)
 }
 
 // BeginShutdown makes the leader acknowledge only committed writes from now on, and begins or extends a pause unless that is 0. The
@@ -61,7 +103,7 @@ func (l *Leader) BeginShutdown(pause time.Duration, now time.Time) {
 
 // ShutdownLag returns how many records the possible successors have yet to replicate. A batch that is being written counts as one.
 func (l *Leader) ShutdownLag(brokers Brokers, f Facts) int64 {
-	return l.transferLag(metadata.NoNode, brokers, f)
+	return l.electableLag(brokers, f) + l.appendLag(brokers)
 }
 
 // Paused reports whether appends must wait for a change of leader.
@@ -76,18 +118,26 @@ func (l *Leader) OnAppendFailed() { l.transfer.appending = false }
 func (l *Leader) pause(d time.Duration, now time.Time) {
 	t := &l.transfer
 	if !l.Paused() {
-		t.dropLagAt = now.Add(d * 2 / 5) // the rest leaves time for a Tick, the new ISR and the election
+		t.pausedAt, t.pauseLength = now, d
+		t.reported = false
 	}
 	if until := now.Add(d); until.After(t.pausedUntil) {
 		t.pausedUntil = until
 	}
 }
 
-// endExpiredPause lets appends continue.
-func (l *Leader) endExpiredPause(now time.Time) {
-	if !now.Before(l.transfer.pausedUntil) {
-		l.transfer.pausedUntil = time.Time{}
-		l.transfer.request = nil
+// advancePause moves a pause to its next stage, or lets appends continue.
+func (l *Leader) advancePause(now time.Time) {
+	t := &l.transfer
+	switch elapsed := now.Sub(t.pausedAt); {
+	case !now.Before(t.pausedUntil):
+		t.pausedUntil = time.Time{}
+		t.request = nil
+		t.stage = pauseBegun
+	case t.stopping && elapsed >= t.pauseLength*3/2:
+		t.stage = pauseUnanswered
+	case elapsed >= t.pauseLength*2/5:
+		t.stage = pauseOverdue
 	}
 }
 
@@ -102,56 +152,121 @@ func (l *Leader) cancelsTransfer() bool {
 	return !l.Paused() && l.transfer.readyPE == l.rec.PartitionEpoch
 }
 
-// reportReady reports that the transferee has caught up, and again whenever a new partition epoch has voided that report.
+// reportReady reports that a successor has caught up, and again whenever a new partition epoch has voided that report.
 func (l *Leader) reportReady(brokers Brokers, f Facts) Effects {
 	t, epoch := &l.transfer, l.rec.PartitionEpoch
 	reported := t.reported && t.readyPE == epoch
-	if t.request == nil || reported || l.transferLag(t.request.To, brokers, f) > 0 {
+	if !l.Paused() || reported || l.appendLag(brokers) > 0 {
+		return Effects{}
+	}
+	ready, ok := l.readyReport(brokers, f)
+	if !ok {
 		return Effects{}
 	}
 	t.reported, t.readyPE = true, epoch
-	ready := *t.request
 	ready.PartitionEpoch = new(epoch)
 	return Effects{Ready: &ready}
 }
 
-// transferLag returns how many records are missing for a change to transferee, or to any replica if that is metadata.NoNode.
+// readyReport returns the report for the controller's request, or else a stopping leader's own, if one is due.
+func (l *Leader) readyReport(brokers Brokers, f Facts) (ready metadata.LeaderTransfer, ok bool) {
+	t := &l.transfer
+	allCaughtUp := l.electableLag(brokers, f) == 0
+	keepsLagging := !allCaughtUp && t.stage >= pauseOverdue && l.electsFromISR() && !l.canSpareLagging(brokers, f)
+	if t.request != nil && (allCaughtUp || keepsLagging && !isOptional(t.request)) {
+		ready = *t.request
+		ready.Terms = nil
+		ready.To = l.firstCaughtUp(successorsOf(t.request), brokers, f)
+		if ready.To != metadata.NoNode {
+			return ready, true
+		}
+	}
+	if !t.stopping || !keepsLagging {
+		return ready, false
+	}
+	ready = metadata.LeaderTransfer{Partition: l.rec.ID, LeaderEpoch: l.rec.LeaderEpoch, Stopping: true}
+	ready.To = l.firstCaughtUp(l.rec.ISR, brokers, f)
+	return ready, ready.To != metadata.NoNode
+}
+
+func (l *Leader) electsFromISR() bool { return l.rec.Rule.ElectBy() == metadata.RuleISR }
+
+// firstCaughtUp returns the first of the candidates that has the whole log and can be elected, or metadata.NoNode.
+func (l *Leader) firstCaughtUp(candidates []int32, brokers Brokers, f Facts) int32 {
+	for _, id := range candidates {
+		eligible := id != l.me && brokers.Broker(id).MayLead() && (!l.electsFromISR() || slices.Contains(l.rec.ISR, id))
+		if eligible && l.lagOf(id, f) == 0 {
+			return id
+		}
+	}
+	return metadata.NoNode
+}
+
+// electableLag returns how many records are missing on the replicas that an election may choose.
 //
-// Besides the transferee, every live ISR member must have the log under the ISR rule. Under the quorum rule a majority must, unless all
-// live replicas together are none.
-func (l *Leader) transferLag(transferee int32, brokers Brokers, f Facts) (lag int64) {
+// Every live ISR member must have the log under the ISR rule. Under the quorum rule a majority must, unless all live replicas together
+// are none.
+func (l *Leader) electableLag(brokers Brokers, f Facts) (lag int64) {
 	var successors []int32
 	hasLog := func(id int32) bool { return l.lagOf(id, f) == 0 }
-	switch byQuorum := l.rec.Rule.ElectBy() == metadata.RuleQuorum; {
-	case byQuorum && !l.rec.Majorities(hasLog) && l.hw < f.EndOffset():
-		successors = l.rec.Voters()
-	case !byQuorum:
+	switch {
+	case l.electsFromISR():
 		successors = l.MaximalISR()
+	case !l.rec.Majorities(hasLog) && l.hw < f.EndOffset():
+		successors = l.rec.Voters()
 	}
 	for _, id := range successors {
 		if brokers.Broker(id).Alive() {
 			lag += l.lagOf(id, f)
 		}
 	}
-	if transferee != metadata.NoNode {
-		lag += l.lagOf(transferee, f)
-	}
-	if l.transfer.appending {
-		lag++
-	}
 	return lag
 }
 
+// appendLag returns 1 if a change of leader has to wait for an append in flight, else 0. It always has to if the election needs this
+// replica's report, which cannot come before the append has ended. A leader that hangs can at least serve consumers.
+func (l *Leader) appendLag(brokers Brokers) int64 {
+	if !l.transfer.appending {
+		return 0
+	}
+	votes := func(id int32) bool {
+		return id != l.me && brokers.Broker(id).Alive() && metadata.Trusted(l.rec, id, brokers.Broker)
+	}
+	othersCanElect := l.electsFromISR() || l.rec.Majorities(votes)
+	if l.transfer.stage >= pauseOverdue && othersCanElect {
+		return 0
+	}
+	return 1
+}
+
+// canSpareLagging reports whether the ISR members that have the whole log, and stay after the change, satisfy min.insync.replicas. A
+// replica that a reassignment adds may not stay.
+func (l *Leader) canSpareLagging(brokers Brokers, f Facts) bool {
+	remaining := 0
+	for _, id := range l.rec.ISR {
+		leaves := id == l.me && l.transfer.stopping || !slices.Contains(l.rec.Replicas, id)
+		if !leaves && brokers.Broker(id).MayLead() && l.lagOf(id, f) == 0 {
+			remaining++
+		}
+	}
+	return remaining >= int(l.rec.MinISR)
+}
+
 // delaysTransfer reports whether a follower must not be in the ISR, because it still lacks records although a successor has them all.
-func (l *Leader) delaysTransfer(id int32, brokers Brokers, f Facts, now time.Time) bool {
+func (l *Leader) delaysTransfer(id int32, brokers Brokers, f Facts) bool {
 	t := &l.transfer
-	if !l.Paused() || now.Before(t.dropLagAt) || l.rec.Rule.ElectBy() != metadata.RuleISR || l.lagOf(id, f) == 0 {
+	if t.stage < pauseOverdue || !l.electsFromISR() || l.lagOf(id, f) == 0 {
 		return false
 	}
-	return slices.ContainsFunc(l.rec.ISR, func(successor int32) bool {
-		wanted := t.stopping || t.request != nil && t.request.To == successor
-		return wanted && successor != l.me && brokers.Broker(successor).MayLead() && l.lagOf(successor, f) == 0
-	})
+	var candidates []int32
+	switch {
+	case t.stopping:
+		candidates = l.rec.ISR
+	case t.request != nil:
+		candidates = successorsOf(t.request)
+	}
+	hasSuccessor := l.firstCaughtUp(candidates, brokers, f) != metadata.NoNode
+	return hasSuccessor && (t.stage == pauseUnanswered || l.canSpareLagging(brokers, f))
 }
 
 // lagOf returns how many records a replica may lack. It counts unsynced records too, since a planned change involves no power loss.
@@ -163,7 +278,7 @@ func (l *Leader) lagOf(id int32, f Facts) int64 {
 	if m := l.member(id); m != nil {
 		has = m.fetched
 	}
-	if l.rec.Rule.ElectBy() == metadata.RuleISR && slices.Contains(l.rec.ISR, id) {
+	if l.electsFromISR() && slices.Contains(l.rec.ISR, id) {
 		has = max(has, l.hw) // also before its first fetch in this epoch
 	}
 	return max(0, f.EndOffset()-has)

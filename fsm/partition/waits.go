@@ -1,6 +1,9 @@
 package partition
 
-import "slices"
+import (
+	"slices"
+	"time"
+)
 
 // Waits is a leader's queue of pending produce acknowledgements (Kafka's produce purgatory), ordered by offset. A change of leader
 // epoch fails all of them. T identifies the waiter.
@@ -77,6 +80,22 @@ func (w *Waits[T]) Complete(l *Leader, f Facts, done func(waiter T, err error)) 
 	}
 	clear(w.list[kept:])
 	w.list = w.list[:kept]
+}
+
+// FailUnacknowledgeable calls done with ErrNotEnoughReplicasAppend for each batch that the live replicas can no longer acknowledge. The
+// batch stays in the log and may commit later. Until its response is sent, those of later requests on its connection wait too, whatever
+// their topic. Batches queued by PushInOrder are kept: their writers must learn the outcome.
+func (w *Waits[T]) FailUnacknowledgeable(l *Leader, brokers Brokers, f Facts, now time.Time, done func(waiter T, err error)) {
+	kept := w.list[:0]
+	for _, x := range w.list {
+		if x.inOrder || l.mayAcknowledge(x.acks, x.last, brokers, f, now) {
+			kept = append(kept, x)
+		} else {
+			done(x.waiter, ErrNotEnoughReplicasAppend)
+		}
+	}
+	clear(w.list[len(kept):])
+	w.list = kept
 }
 
 // Fail calls done with err for every waiter and empties the queue.

@@ -24,10 +24,10 @@ var Acks = []Mutant{
 		{partition, `int(acks.Copies) >= metadata.WriteQuorum(len(l.rec.Replicas), l.rec.MinISR)`, `false`},
 	}},
 	{"countNotAdmitted", "a write is appended although too few replicas are alive for its count", []Edit{
-		{partition, `l.countCanCopy(l.rec.Replicas, brokers, now) < int(acks.Copies)`, `false`},
+		{partition, `countIn(l.rec.Replicas, counts) >= int(acks.Copies)`, `true`},
 	}},
 	{"fullCanCopy", "a follower with a full disk is counted on for a copy", []Edit{
-		{partition, `behind && m.diskFull`, `false`},
+		{partition, `m.diskFull && m.off < l.lastEnd`, `false`},
 	}},
 	{"silentCanCopy", "a follower that does not fetch is counted on for a copy", []Edit{
 		{partition, `return !silent && !lagging`, `_ = silent; return !lagging`},

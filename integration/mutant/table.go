@@ -47,7 +47,8 @@ var Checks = []Mutant{
 
 	// Planned changes of leader.
 	{"readyEarly", "a leader reports that it is ready while the transferee lacks records", []Edit{
-		{partition, `|| l.transferLag(t.request.To, brokers, f) > 0`, ``},
+		{partition, `allCaughtUp := l.electableLag(brokers, f) == 0`, `allCaughtUp := true`},
+		{partition, `eligible && l.lagOf(id, f) == 0`, `eligible`},
 	}},
 	{"weakAfterReady", "a leader acknowledges uncommitted writes again when its pause ends", []Edit{
 		{partition, `l.Paused() || t.readyPE == epoch ||`, `l.Paused() ||`},
@@ -62,7 +63,7 @@ var Checks = []Mutant{
 		{partition, `t.leavingPE == epoch || t.stopping`, `t.leavingPE == epoch`},
 	}},
 	{"transfereeAlone", "a transfer waits for the transferee alone, although that may stop at once", []Edit{
-		{partition, `case !byQuorum:`, `case !byQuorum && transferee == metadata.NoNode:`},
+		{partition, `allCaughtUp := l.electableLag(brokers, f) == 0`, `allCaughtUp := l.electsFromISR() || l.electableLag(brokers, f) == 0`},
 	}},
 	{"stopBeforeISR", "a node stops before every ISR member that may succeed it has caught up", []Edit{
 		{partition, `successors = l.MaximalISR()`, `successors = nil`},

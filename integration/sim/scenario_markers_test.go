@@ -142,6 +142,7 @@ func TestS87_InheritedRecordsDoNotCommitWhileALaterLogCanWin(t *testing.T) {
 			w.produceOne(A, acksAll)
 			require.NoError(t, w.reassign(A, C, D))
 			reelect(t, w, B, B, C)
+			w.replicateTo(C) // so that a write quorum of the target keeps up
 			w.produceOne(B, acksAll)
 			w.replicateTo(D)
 			w.node(B).sendSessionUpdates()
