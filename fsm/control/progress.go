@@ -28,10 +28,24 @@ type sample struct {
 	rate int64 // the throttle
 }
 
-// copyProgress records when the added replicas of a move last changed their size.
+// copyProgress records when the added replicas of a move last changed their size, and when they last gained on the leader.
 type copyProgress struct {
 	bytes int64
 	since time.Time
+
+	leastLag int64 // bytes
+	gainedAt time.Time
+}
+
+// next returns the progress after another observation.
+func (c copyProgress) next(bytes, lag int64, now time.Time) copyProgress {
+	if c.since.IsZero() || bytes != c.bytes {
+		c.bytes, c.since = bytes, now
+	}
+	if c.gainedAt.IsZero() || lag < c.leastLag {
+		c.leastLag, c.gainedAt = lag, now
+	}
+	return c
 }
 
 func (r *run) stall(reasons ...string) {
@@ -47,24 +61,35 @@ func (r *run) watchCopies(image *metadata.Image, active []metadata.PlannedMove, 
 	copies := make(map[record.PartitionID]copyProgress, len(active))
 	for i := range active {
 		m := &active[i]
-		c, added := copyProgress{since: now}, m.Added()
+		p, added := image.Partition(m.Partition), m.Added()
+		var bytes, lag int64
 		for _, id := range added {
-			c.bytes += usage[id].Sizes[m.Partition]
+			bytes += usage[id].Sizes[m.Partition]
+			lag += usage[p.Leader].Sizes[m.Partition] - usage[id].Sizes[m.Partition]
 		}
-		if last, known := r.copies[m.Partition]; known && last.bytes == c.bytes {
-			c = last
-		}
+		c := r.copies[m.Partition].next(bytes, lag, now)
 		copies[m.Partition] = c
-		p := image.Partition(m.Partition)
+		behind := slices.IndexFunc(added, func(id int32) bool { return awaitsCatchUp(image, p, id) })
 		if why := whyNotCopying(image, m); why != "" {
 			r.stall(why)
 		} else if i := slices.IndexFunc(added, func(id int32) bool { return usage[id].Paused }); i >= 0 {
 			r.stall(noRoom(added[i]))
 		} else if now.Sub(c.since) >= stallAfter {
 			r.stall(whyNoProgress(image, p, m, usage))
+		} else if behind >= 0 && now.Sub(c.gainedAt) >= stallAfter {
+			r.stall(fmt.Sprintf("node %d copies %s no faster than producers write to it: raise the throttle, or wait for less load",
+				added[behind], partitionName(image, p)))
 		}
 	}
 	r.copies = copies
+}
+
+// awaitsCatchUp reports whether a reassignment still waits for an added replica to catch up.
+func awaitsCatchUp(image *metadata.Image, p *metadata.Partition, added int32) bool {
+	if p.Rule == metadata.RuleQuorum {
+		return !metadata.Trusted(p, added, image.Broker)
+	}
+	return !slices.Contains(p.ISR, added)
 }
 
 func whyNoProgress(image *metadata.Image, p *metadata.Partition, m *metadata.PlannedMove, usage Usage) string {

@@ -1,6 +1,7 @@
 package admincmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
@@ -26,10 +27,11 @@ type moveView struct {
 	APIVersion string            `json:"apiVersion"`
 	Topic      string            `json:"topic"`
 	Partition  int32             `json:"partition"`
-	Status     string            `json:"status"`   // moving, done, cancelled, or unchanged
-	Replicas   []int32           `json:"replicas"` // current assignment
-	Target     []int32           `json:"target"`   // empty without a reassignment
-	Progress   []client.Progress `json:"progress"` // of the replicas that are being added
+	Status     string            `json:"status"`             // moving, done, cancelled, or unchanged
+	Replicas   []int32           `json:"replicas"`           // current assignment
+	Target     []int32           `json:"target"`             // empty without a reassignment
+	Progress   []client.Progress `json:"progress"`           // of the replicas that are being added
+	WaitsFor   string            `json:"waitsFor,omitempty"` // what a move needs before it can go on
 }
 
 func (v *moveView) Table(w io.Writer, _ bool) {
@@ -44,6 +46,9 @@ func (v *moveView) Table(w io.Writer, _ bool) {
 		behind += fmt.Sprintf("%d: %s", p.ID, cli.IntOrDash(p.Behind)) + pauseNote(p)
 	}
 	fmt.Fprintf(w, "%s/%d\t%s\t%s\t%s\t%s\n", v.Topic, v.Partition, v.Status, client.IDList(v.Replicas), client.IDList(v.Target), behind)
+	if v.WaitsFor != "" {
+		fmt.Fprintf(w, "\nThe move waits for %s.\n", v.WaitsFor)
+	}
 }
 
 func pauseNote(p client.Progress) string {
@@ -164,8 +169,8 @@ func waitForMove(ctx context.Context, a *cli.App, o *moveOptions) (cli.View, err
 		}
 		progress.Update(v.progress(&behind))
 		if !client.Pause(ctx, cli.RetryInterval) {
-			return v, cli.NewFailure(cli.ExitUnreachable, "%s/%d is still moving to %s after %s; the move continues",
-				o.topic, o.partition, client.IDList(v.Target), o.waitFor)
+			return v, cli.NewFailure(cli.ExitUnreachable, "%s/%d is still moving to %s after %s; the move continues, and waits for %s",
+				o.topic, o.partition, client.IDList(v.Target), o.waitFor, cmp.Or(v.WaitsFor, "its last step"))
 		}
 	}
 }
@@ -218,6 +223,7 @@ func moveStatus(ctx context.Context, c *client.Client, o *moveOptions) (*moveVie
 	case p.Transition == client.Reassignment:
 		v.Status, v.Target = "moving", p.Target
 		v.Progress = append(v.Progress, c.Progress(ctx, p)...)
+		v.WaitsFor = moveWaitsFor(p, v.Progress)
 	case o.cancel:
 		v.Status = "cancelled"
 	case len(o.to) > 0 && slices.Equal(p.Replicas, o.to):
