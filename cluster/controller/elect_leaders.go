@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"maps"
 	"slices"
-	"time"
 
 	"cordwood/fsm/control"
 	"cordwood/fsm/metadata"
@@ -34,7 +33,11 @@ func (c *Controller) ElectLeaders(
 	if partitions == nil {
 		partitions = control.NeedElection(c.Image(), unclean)
 	}
-	ctx, cancel := context.WithTimeout(ctx, c.opt.ProposeTimeout)
+	timeout := c.opt.ProposeTimeout
+	if !unclean {
+		timeout += c.opt.SessionTimeout // a transfer waits for the leader's next heartbeat
+	}
+	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()
 	stop := context.AfterFunc(term.ctx, cancel)
 	defer stop()
@@ -58,20 +61,25 @@ type electionRequest struct {
 	out     map[record.PartitionID]error
 }
 
-// transferRounds is how often a request tries a transfer. A change of the ISR, or the end of the leader's pause, rejects one.
+// transferRounds is how often a request tries a transfer. A change of the ISR or the leader, or the end of the leader's pause, rejects
+// one.
 const transferRounds = 3
 
 // move makes the target of every partition its leader, by the partition's commit rule.
 func (e *electionRequest) move(ctx context.Context, partitions []record.PartitionID) {
 	begun := map[record.PartitionID]*control.Move{}
+	propose := func(proposals []*control.Proposal) { e.propose(proposals, begun) }
 	for batch := range slices.Chunk(partitions, control.MaxTransfers) {
 		for range transferRounds {
 			requested := control.AskMove(e.c.Image(), batch, e.replica)
 			maps.Copy(e.out, requested.Refused)
-			e.propose(requested.Elect, begun)
-			e.reconciler.transfer(ctx, requested.Moves, func(proposals []*control.Proposal) { e.propose(proposals, begun) })
+			propose(requested.Elect)
+			for _, s := range e.reconciler.transfer(ctx, requested.Moves, propose) {
+				e.out[s.Partition] = fmt.Errorf("%w: the request timed out before node %d could hand over to node %d",
+					metadata.ErrNotEligible, s.Leader, s.Target)
+			}
 			batch = slices.DeleteFunc(slices.Clone(batch), func(id record.PartitionID) bool {
-				return !errors.Is(e.out[id], metadata.ErrInvalidUpdate)
+				return !errors.Is(e.out[id], metadata.ErrInvalidUpdate) && !errors.Is(e.out[id], metadata.ErrFencedLeaderEpoch)
 			})
 		}
 	}
@@ -187,42 +195,6 @@ func (k *reconciler) unforce(ids []record.PartitionID) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	k.planner.Unforce(ids)
-}
-
-// transfer requests that leaders bring their transferees up to date. It passes each election to propose as soon as its transferee is
-// ready, so that no leader stays paused for another one. It passes the others when they have timed out or ctx ends.
-func (k *reconciler) transfer(ctx context.Context, starts []control.Start, propose func([]*control.Proposal)) {
-	if len(starts) == 0 {
-		return
-	}
-	k.mu.Lock()
-	transfers := k.planner.HandOver(starts, k.term.c.Image(), time.Now())
-	k.mu.Unlock()
-	ctx, cancel := context.WithDeadline(ctx, transfers[0].Deadline())
-	defer cancel()
-	begun := make([]bool, len(starts))
-	for {
-		timedOut := ctx.Err() != nil
-		k.mu.Lock()
-		var due []control.Start
-		for i, h := range transfers {
-			if !begun[i] && (h.Ready() || timedOut) {
-				begun[i] = true
-				due = append(due, starts[i])
-			}
-		}
-		proposals := k.planner.Begin(due, time.Now())
-		transferReady := k.transferReady
-		k.mu.Unlock()
-		propose(proposals)
-		if !slices.Contains(begun, false) {
-			return
-		}
-		select {
-		case <-transferReady:
-		case <-ctx.Done():
-		}
-	}
 }
 
 func (k *reconciler) missed(m *control.Move) string {

@@ -50,7 +50,7 @@ type Options struct {
 
 	SessionTimeout    time.Duration // of a broker; 4 s
 	PreferredInterval time.Duration // minimum time between preferred leader elections; 5 s
-	FailoverTimeout   time.Duration // how long an election waits for reports that could replace an unreachable winner; 10 s
+	FailoverTimeout   time.Duration // how long an election waits for reports that could replace an unfit winner; 10 s
 	StallLimit        time.Duration // a longer store write, leadership transfer or apply without progress is fatal; 10 s
 	ProposeTimeout    time.Duration // maximum duration of a proposal; 10 s
 

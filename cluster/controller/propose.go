@@ -14,11 +14,14 @@ import (
 
 // Propose replicates a command and returns the result of applying it, which includes any rejection of the command or its items. With
 // metadata.ErrNotController and ErrNoController the command was not appended; with metadata.ErrOutcomeUnknown it may or may not be
-// applied. The wait is bounded by ctx and Options.ProposeTimeout.
+// applied. The wait is bounded by ctx and Options.ProposeTimeout. A command that would depose leaders first waits for one attempt to
+// transfer their leadership.
 func (c *Controller) Propose(ctx context.Context, cmd metadata.Command) (metadata.Result, error) {
-	if c.active() == nil {
+	term := c.active()
+	if term == nil {
 		return metadata.Result{}, metadata.ErrNotController
 	}
+	term.transferBefore(ctx, cmd)
 	return c.apply(ctx, cmd)
 }
 

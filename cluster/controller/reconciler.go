@@ -33,7 +33,7 @@ func newReconciler(term *term) *reconciler {
 	configured := &term.c.opt
 	opt := control.Options{
 		Unclean: configured.Unclean, PreferredInterval: configured.PreferredInterval, HandoverPause: configured.SessionTimeout / 4,
-		InternalRule: configured.InternalRule, FailoverTimeout: configured.FailoverTimeout,
+		InternalRule: configured.InternalRule, FailoverTimeout: configured.FailoverTimeout, SessionTimeout: configured.SessionTimeout,
 	}
 	return &reconciler{
 		term: term, changed: loop.NewWaker(), reported: loop.NewWaker(),
@@ -137,7 +137,7 @@ func (k *reconciler) logUnreachable(before, after []int32) {
 func (k *reconciler) requestsFor(broker metadata.BrokerEpoch) ([]record.PartitionID, []metadata.LeaderTransfer) {
 	k.mu.Lock()
 	defer k.mu.Unlock()
-	return k.planner.Wanted(broker.ID), k.planner.Asked(broker)
+	return k.planner.Wanted(broker.ID), k.planner.TransfersFor(broker, time.Now())
 }
 
 // reassigning returns the number of partitions that are being reassigned.

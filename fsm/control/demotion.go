@@ -80,24 +80,17 @@ func (l *planner) planDemotions() {
 				l.replaceUnreachable(p)
 				continue
 			}
-			if target := l.replacementLeader(p); target != metadata.NoNode {
-				l.planMove(p, target, KindRelieved)
-			}
+			l.planMove(startFor(l.demotionCause(id), p, metadata.NoNode), p)
 		}
 	}
 }
 
-// replacementLeader returns the first eligible ISR member that is not demoted, or NoNode.
-func (l *planner) replacementLeader(p *metadata.Partition) int32 {
-	for _, id := range p.Voters() {
-		if l.isDemoted(id) || !slices.Contains(p.ISR, id) {
-			continue
-		}
-		if checkTransferee(p, id, l.image.Broker) == nil {
-			return id
-		}
+// demotionCause returns why a demoted node that others can reach should not lead.
+func (d *Reconciler) demotionCause(node int32) cause {
+	if _, full := d.full[node]; full || d.isDiskDemoted(node) {
+		return causeDisk
 	}
-	return metadata.NoNode
+	return causeRelief
 }
 
 // AnyDemoted reports whether some node should lead nothing.

@@ -38,7 +38,9 @@ func TestFullLeaderTransfersLeadershipUnderQuorumRule(t *testing.T) {
 	p := w.plan()
 	require.Len(t, p.transferees, 1)
 	require.Equal(t, int32(2), p.transferees[0].Target)
-	w.duties.moveBackoff[w.id] = moveBackoff{tries: 1, until: w.now.Add(1)}
+	w.duties.moveBackoff[w.id] = moveBackoff{cause: causePreferred, tries: 9, until: w.now.Add(moveBackoffMax)}
+	require.Len(t, w.plan().transferees, 1, "an attempt for another cause has failed")
+	w.duties.moveBackoff[w.id] = moveBackoff{cause: causeDisk, tries: 1, until: w.now.Add(1)}
 	require.Empty(t, w.plan().transferees, "it failed a short time ago")
 	w.after(1)
 	require.Len(t, w.plan().transferees, 1)

@@ -43,7 +43,7 @@ func (d *Reconciler) recordLatency(broker metadata.BrokerEpoch, median time.Dura
 	if d.isSlow(broker.ID) {
 		p.recoveredAt = time.Time{}
 		if p.since.IsZero() {
-			p.since = now
+			p.since = now.Add(-median) // a call that hangs is reported only after seconds
 		}
 		p.demoted = p.demoted || now.Sub(p.since) >= demoteAfter
 		return

@@ -37,7 +37,7 @@ func AskMove(image *metadata.Image, partitions []record.PartitionID, replica int
 		case p.Leader == metadata.NoNode && p.Rule.ElectBy() == metadata.RuleISR:
 			inSync = append(inSync, election(p, target))
 		default:
-			a.Moves = append(a.Moves, start(p, target))
+			a.Moves = append(a.Moves, startFor(causeOperator, p, target))
 		}
 	}
 	a.Elect = elect(KindPreferred, inSync)

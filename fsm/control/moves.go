@@ -17,6 +17,7 @@ const (
 	moveWaitMax      = 2 * time.Second        // the same, at any distance
 	moveStartTimeout = 10 * time.Second       // a transfer that has not appeared in the metadata by then is dropped
 	moveBackoffMax   = 5 * time.Minute        // between attempts to elect a partition's preferred leader
+	diskRetry        = 5 * time.Second        // between attempts to replace a leader whose disk is faulty
 )
 
 // reportRoundTrips is how long a report can be on its way. The commit of the new epoch and the report take half a round trip each, and
@@ -35,8 +36,8 @@ type Move struct {
 	proposedAt time.Time
 	travel     time.Duration // what the distance between the nodes adds to moveWait
 	until      time.Time     // deadline for reports from the target and a majority; zero until the epoch begins
-	automatic  bool          // started by the controller, not an operator
-	missReason string        // why the target was not elected
+	cause      cause
+	missReason string // why the target was not elected
 }
 
 // Start is a request to move a partition's leadership. Under the quorum rule it begins a Move; under the ISR rule it is one election.
@@ -46,29 +47,26 @@ type Start struct {
 
 	byISR          bool
 	partitionEpoch int32 // when it was planned
-	kind           Kind  // of the election under the ISR rule
-	automatic      bool  // started by the controller, not an operator
+	cause          cause
 }
 
-// start returns a Start that is conditional on p's leader and leader epoch.
-func start(p *metadata.Partition, target int32) Start {
+// startFor returns a Start that is conditional on p's leader and leader epoch.
+func startFor(c cause, p *metadata.Partition, target int32) Start {
 	return Start{
-		ElectionStart: metadata.ElectionStart{Partition: p.ID, LeaderEpoch: p.LeaderEpoch, Leader: p.Leader}, Target: target,
-		byISR: p.Rule.ElectBy() == metadata.RuleISR, partitionEpoch: p.PartitionEpoch, kind: KindPreferred,
+		ElectionStart: electionStart(p), Target: target,
+		byISR: p.Rule.ElectBy() == metadata.RuleISR, partitionEpoch: p.PartitionEpoch, cause: c,
 	}
 }
 
-// automaticStart is start for a move that the controller initiates.
-func automaticStart(p *metadata.Partition, target int32, kind Kind) Start {
-	s := start(p, target)
-	s.automatic, s.kind = true, kind
-	return s
+func electionStart(p *metadata.Partition) metadata.ElectionStart {
+	return metadata.ElectionStart{Partition: p.ID, LeaderEpoch: p.LeaderEpoch, Leader: p.Leader}
 }
 
 func compareStarts(a, b Start) int { return metadata.ComparePartitions(a.Partition, b.Partition) }
 
-// moveBackoff delays retries after transfers that did not elect their target.
+// moveBackoff delays retries after transfers that did not elect their target. It delays no transfer for another cause.
 type moveBackoff struct {
+	cause cause
 	tries int
 	until time.Time // the next attempt comes no earlier
 }
@@ -107,7 +105,7 @@ func (l *planner) preferred(p *metadata.Partition) {
 	if unstable && p.Rule.ElectBy() == metadata.RuleQuorum {
 		return
 	}
-	l.planMove(p, p.Replicas[0], KindPreferred)
+	l.planMove(startFor(causePreferred, p, p.Replicas[0]), p)
 }
 
 // MisplacedLeaders counts the partitions whose leadership has yet to move to the preferred replica.
@@ -128,15 +126,15 @@ func (d *Reconciler) MisplacedLeaders(image *metadata.Image) (n int) {
 // ReleaseLeaders lets the leaderships that operators have placed by hand return to the preferred replicas.
 func (d *Reconciler) ReleaseLeaders() { clear(d.pinned) }
 
-// planMove plans a transfer if it is valid and the partition is not backing off. Under the ISR rule a demoted leader never does, because
-// its transfer ends with an election in any case.
-func (l *planner) planMove(p *metadata.Partition, target int32, kind Kind) {
-	if l.moves[p.ID] != nil || l.transfers[p.ID] != nil || checkTransferee(p, target, l.image.Broker) != nil {
+// planMove plans a transfer to the best of its successors, unless it has none, or the partition is busy or backing off.
+func (l *planner) planMove(s Start, p *metadata.Partition) {
+	backoff := l.moveBackoff[p.ID]
+	backsOff := backoff.cause == s.cause && l.now.Before(backoff.until)
+	if l.moves[p.ID] != nil || l.transfers[p.ID] != nil || backsOff {
 		return
 	}
-	s := automaticStart(p, target, kind)
-	mustMove := s.byISR && kind == KindRelieved
-	if mustMove || !l.now.Before(l.moveBackoff[p.ID].until) {
+	if successors := l.successors(l.image, p, s); len(successors) > 0 {
+		s.Target = successors[0]
 		l.candidates = append(l.candidates, s)
 	}
 }
@@ -269,10 +267,13 @@ func (d *Reconciler) Begin(starts []Start, now time.Time) []*Proposal {
 		var readyPE *int32
 		if h := d.transfers[s.Partition]; h.prepares(s) {
 			readyPE = h.readyPE
+			s.Target = h.successors[0]
 		}
 		delete(d.transfers, s.Partition)
 		if s.byISR {
-			elections[s.kind] = append(elections[s.kind], metadata.Election{
+			d.noteFormerLeader(s)
+			kind := s.cause.kind()
+			elections[kind] = append(elections[kind], metadata.Election{
 				Partition: s.Partition, LeaderEpoch: s.LeaderEpoch, PartitionEpoch: *cmp.Or(readyPE, &s.partitionEpoch), Leader: s.Target,
 			})
 			continue
@@ -281,7 +282,7 @@ func (d *Reconciler) Begin(starts []Start, now time.Time) []*Proposal {
 			s.PartitionEpoch = readyPE
 		}
 		m := &Move{
-			Target: s.Target, epoch: s.LeaderEpoch + 1, proposedAt: now, travel: reportRoundTrips * d.roundTrip, automatic: s.automatic,
+			Target: s.Target, epoch: s.LeaderEpoch + 1, proposedAt: now, travel: reportRoundTrips * d.roundTrip, cause: s.cause,
 		}
 		d.moves[s.Partition] = m
 		byQuorum = append(byQuorum, s)
@@ -296,8 +297,8 @@ func (d *Reconciler) pruneMoves(image *metadata.Image, now time.Time) {
 	maps.DeleteFunc(d.moves, func(id record.PartitionID, m *Move) bool {
 		p := image.Partition(id)
 		done := m.update(p, now)
-		if done && m.automatic && p != nil && p.LeaderEpoch == m.epoch && p.Leader != m.Target {
-			d.backOffMove(id, now)
+		if done && m.cause.isAutomatic() && p != nil && p.LeaderEpoch == m.epoch && p.Leader != m.Target {
+			d.backOffMove(id, m.cause, now)
 		}
 		return done
 	})
@@ -310,8 +311,16 @@ func (d *Reconciler) pruneMoves(image *metadata.Image, now time.Time) {
 	})
 }
 
-// backOffMove doubles the delay before a partition's next automatic transfer.
-func (d *Reconciler) backOffMove(id record.PartitionID, now time.Time) {
-	tries := d.moveBackoff[id].tries + 1
-	d.moveBackoff[id] = moveBackoff{tries: tries, until: now.Add(min(d.opt.PreferredInterval<<min(tries, 10), moveBackoffMax))}
+// backOffMove doubles the delay before a partition's next transfer for the same cause. While a faulty disk stops writes, it stays short.
+func (d *Reconciler) backOffMove(id record.PartitionID, c cause, now time.Time) {
+	next := moveBackoff{cause: c, tries: 1}
+	if last := d.moveBackoff[id]; last.cause == c {
+		next.tries += last.tries
+	}
+	delay := min(d.opt.PreferredInterval<<min(next.tries, 10), moveBackoffMax)
+	if c == causeDisk {
+		delay = diskRetry
+	}
+	next.until = now.Add(delay)
+	d.moveBackoff[id] = next
 }

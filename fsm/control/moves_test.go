@@ -12,7 +12,7 @@ import (
 
 // begin starts a move as the controller does.
 func (w *planWorld) begin(target int32) *Move {
-	s := start(w.partition(), target)
+	s := startFor(causeOperator, w.partition(), target)
 	m := &Move{Target: target, epoch: s.LeaderEpoch + 1, proposedAt: w.now}
 	w.apply(&metadata.BeginElection{Elections: []metadata.ElectionStart{s.ElectionStart}})
 	require.False(w.t, m.update(w.partition(), w.now))
@@ -41,7 +41,7 @@ func TestMovesBackOnlyToReplicaInSyncUnderQuorumRule(t *testing.T) {
 	w.duties.pinned[w.id] = w.partition().LeaderEpoch
 	require.Empty(t, w.plan().transferees, "an operator chose")
 	w.duties.pinned[w.id]--
-	w.duties.moveBackoff[w.id] = moveBackoff{tries: 1, until: w.now.Add(1)}
+	w.duties.moveBackoff[w.id] = moveBackoff{cause: causePreferred, tries: 1, until: w.now.Add(1)}
 	require.Empty(t, w.plan().transferees, "it failed a short time ago")
 	w.after(1)
 	for i := range int32(maxMoves) {
@@ -178,7 +178,7 @@ func TestMoveWaitsLongerForDistantNodes(t *testing.T) {
 	} {
 		w := newQuorumWorld(t, 1, 2, 3)
 		w.duties.NoteRoundTrip(roundTrip)
-		s := start(w.partition(), 3)
+		s := startFor(causeOperator, w.partition(), 3)
 		w.duties.Begin([]Start{s}, w.now)
 		w.apply(&metadata.BeginElection{Elections: []metadata.ElectionStart{s.ElectionStart}})
 		m := w.duties.moves[w.id]

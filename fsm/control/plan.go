@@ -32,6 +32,7 @@ type draft struct {
 	alter          []metadata.TopicConfigChange   // config upgrades of internal topics
 	demotions      []metadata.Election            // replacements of unreachable leaders, under the ISR rule
 	depose         []metadata.ElectionStart       // unreachable leaders, under the quorum rule
+	shrink         []metadata.PartitionChange     // ISRs without a former leader whose disk is slow
 	candidates     []Start                        // moves of leadership that are possible, in no order
 	transferees    []Start                        // candidates within the limit; their targets must catch up first
 	ready          []Start                        // moves whose transferee is ready
@@ -66,6 +67,7 @@ func (l *planner) plan() {
 			l.leaderless(p)
 		}
 	}
+	l.planFormerLeaders()
 	l.planDemotions()
 	for id := range l.moved {
 		p := l.image.Partition(id)
@@ -94,6 +96,7 @@ func (l *planner) plan() {
 // sort makes the plan independent of map order.
 func (l *planner) sort() {
 	slices.SortFunc(l.joint, func(a, b metadata.JointEntry) int { return metadata.ComparePartitions(a.Partition, b.Partition) })
+	slices.SortFunc(l.shrink, func(a, b metadata.PartitionChange) int { return metadata.ComparePartitions(a.Partition, b.Partition) })
 	slices.SortFunc(l.ready, compareStarts)
 }
 

@@ -92,6 +92,11 @@ func (d *draft) proposals() []*Proposal {
 			return &metadata.BeginElection{Elections: items}
 		}),
 		elect(KindRelieved, d.demotions),
+		propose("remove former leaders with slow disks from the ISR", d.shrink, func(c metadata.PartitionChange) Item {
+			return Item{Partition: c.Partition}
+		}, func(items []metadata.PartitionChange) metadata.Command {
+			return &metadata.AlterPartitions{Changes: items}
+		}),
 	)
 }
 

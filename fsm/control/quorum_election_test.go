@@ -195,8 +195,9 @@ func TestEntersJointWhenTargetIsTrustedAndAlive(t *testing.T) {
 	w.report(2, 0, 1)
 	w.report(3, 0, 1)
 	w.reported(w.plan(), KindReported)
-	w.plan()
+	require.Empty(t, w.plan().joint, "commits would wait for node 3, which is not in sync")
 	require.NotEmpty(t, w.duties.changing)
+	w.isr(2, 3)
 	w.enterJoint()
 	require.Empty(t, w.plan().joint)
 }

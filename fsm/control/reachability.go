@@ -94,9 +94,16 @@ func (d *Reconciler) updateSuspicions(image *metadata.Image, now time.Time) {
 
 // reachableBroker is Image.Broker, except that an unreachable broker appears to be shutting down: it may vote, but not lead.
 func (l *planner) reachableBroker(id int32) *metadata.Broker {
-	b := l.image.Broker(id)
-	if b == nil || !l.isUnreachable(id) {
-		return b
+	if l.isUnreachable(id) {
+		return asDraining(l.image.Broker(id))
+	}
+	return l.image.Broker(id)
+}
+
+// asDraining returns a copy of a broker that is shutting down, or nil for nil.
+func asDraining(b *metadata.Broker) *metadata.Broker {
+	if b == nil {
+		return nil
 	}
 	draining := *b
 	draining.Draining = true
@@ -112,26 +119,26 @@ func (l *planner) replaceUnreachable(p *metadata.Partition) {
 		}
 		return
 	}
-	if _, failed := l.failedFailovers[p.ID]; l.othersCanElect(p, p.Leader) && !failed {
-		l.depose = append(l.depose, start(p, metadata.NoNode).ElectionStart)
+	if _, failed := l.failedFailovers[p.ID]; l.othersCanElect(l.image, p, p.Leader) && !failed {
+		l.depose = append(l.depose, electionStart(p))
 	}
 }
 
-// othersCanElect reports whether a reachable replica can win a quorum election without the report of an unreachable leader. That leader's
-// log is ahead of all others, so it cannot vote for one of them.
-func (l *planner) othersCanElect(p *metadata.Partition, leader int32) bool {
+// othersCanElect reports whether a reachable replica can win a quorum election without the report of a leader. That leader's log may be
+// ahead of all others, so that it cannot vote for one of them.
+func (d *Reconciler) othersCanElect(image *metadata.Image, p *metadata.Partition, leader int32) bool {
 	votes := func(id int32) bool {
-		return id != leader && l.image.Broker(id).Alive() && metadata.Trusted(p, id, l.image.Broker)
+		return id != leader && image.Broker(id).Alive() && metadata.Trusted(p, id, image.Broker)
 	}
-	mayWin := func(id int32) bool { return votes(id) && l.reachableBroker(id).MayLead() }
+	mayWin := func(id int32) bool { return votes(id) && image.Broker(id).MayLead() && !d.isUnreachable(id) }
 	return p.Majorities(votes) && slices.ContainsFunc(p.Voters(), mayWin)
 }
 
 // reachableSuccessor returns an ISR member to replace an unreachable leader, or NoNode. A demoted one is better than none, unless its
 // disk is full.
 func (l *planner) reachableSuccessor(p *metadata.Partition) int32 {
-	if id := l.replacementLeader(p); id != metadata.NoNode {
-		return id
+	if fit := l.successors(l.image, p, startFor(causeRelief, p, metadata.NoNode)); len(fit) > 0 {
+		return fit[0]
 	}
 	for _, id := range p.Voters() {
 		if _, full := l.full[id]; !full && metadata.CheckCandidate(p, id, l.reachableBroker) == nil {
@@ -139,29 +146,4 @@ func (l *planner) reachableSuccessor(p *metadata.Partition) int32 {
 		}
 	}
 	return metadata.NoNode
-}
-
-// avoidUnreachable replaces a quorum election whose winner is unreachable with one that has another winner. wait means that reports
-// which could allow that are still missing. After Options.FailoverTimeout the unreachable node is elected, since it can at least serve
-// consumers.
-func (l *planner) avoidUnreachable(
-	p *metadata.Partition, e metadata.ReportedElection, reports []metadata.ReplicaReport,
-) (chosen metadata.ReportedElection, wait bool) {
-	if !l.isUnreachable(e.Leader.ID) {
-		return e, false
-	}
-	if other, ok, _ := metadata.ChooseReported(p, reports, l.reachableBroker); ok {
-		return other, false
-	}
-	mayStillReport := slices.ContainsFunc(p.Voters(), func(id int32) bool {
-		_, reported := reportOf(reports, id)
-		return !reported && l.image.Broker(id).Alive() && metadata.Trusted(p, id, l.image.Broker)
-	})
-	pending, known := l.slow[p.ID]
-	timedOut := known && pending.epoch == p.LeaderEpoch && l.now.Sub(pending.since) >= l.opt.FailoverTimeout
-	wait = mayStillReport && !timedOut
-	if !wait && l.othersCanElect(p, e.Leader.ID) { // or the next pass would depose it again
-		l.failedFailovers[p.ID] = l.now
-	}
-	return e, wait
 }

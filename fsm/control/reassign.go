@@ -1,6 +1,8 @@
 package control
 
 import (
+	"slices"
+
 	"cordwood/fsm/metadata"
 )
 
@@ -13,16 +15,18 @@ func cancellation(p *metadata.Partition) metadata.Reassignment {
 }
 
 // mayEnterJoint reports whether a reassignment under the quorum rule may enter joint consensus: there is a leader, every target replica
-// is trusted, and a write quorum of them is alive.
+// is trusted, and a write quorum of them keeps up, so that commits will not stall. The leader shows that for a present replica by the
+// ISR, and for an added one by certifying it (fsm/partition/observers.go).
 func mayEnterJoint(p *metadata.Partition, broker metadata.Brokers) bool {
 	if ready, _ := metadata.JointReady(p, broker); !ready || p.Leader == metadata.NoNode {
 		return false
 	}
-	alive := 0
+	keepUp := 0
 	for _, id := range p.Adding {
-		if broker(id).Alive() {
-			alive++
+		added := !slices.Contains(p.Replicas, id)
+		if broker(id).Alive() && (added || slices.Contains(p.ISR, id)) {
+			keepUp++
 		}
 	}
-	return alive >= metadata.WriteQuorum(len(p.Adding), p.MinISR)
+	return keepUp >= metadata.WriteQuorum(len(p.Adding), p.MinISR)
 }

@@ -17,8 +17,9 @@ type Options struct {
 	Unclean           func(*metadata.Topic) bool // unclean.leader.election.enable of a topic
 	PreferredInterval time.Duration              // between rounds of preferred leader elections
 	HandoverPause     time.Duration              // how long a leader may pause its appends for the transferee
-	FailoverTimeout   time.Duration              // how long an election waits for reports that could replace an unreachable winner
+	FailoverTimeout   time.Duration              // how long an election waits for reports that could replace an unfit winner
 	InternalRule      metadata.CommitRule        // of internal topics with three replicas
+	SessionTimeout    time.Duration              // how long a transfer may wait for its leader's next heartbeat
 }
 
 // Reconciler plans partition changes during one controller term. It starts empty, scans all partitions once, and requests reports again.
@@ -51,8 +52,9 @@ type Reconciler struct {
 	transfers     map[record.PartitionID]*Transfer
 	moves         map[record.PartitionID]*Move
 	moveBackoff   map[record.PartitionID]moveBackoff
-	restarting    map[record.PartitionID]time.Time // deadlines of restartWait; zero until another replica can be elected
-	lastRebalance time.Time                        // when leaderships were last moved to preferred replicas
+	formerLeaders map[record.PartitionID]metadata.ElectionStart // being replaced for a slow disk
+	restarting    map[record.PartitionID]time.Time              // deadlines of restartWait; zero until another replica can be elected
+	lastRebalance time.Time                                     // when leaderships were last moved to preferred replicas
 
 	roundTrip time.Duration // to the farthest node
 	level     int32         // the metadata level when a transfer was last requested
@@ -81,7 +83,8 @@ func NewReconciler(opt Options, now time.Time) *Reconciler {
 		forced: map[record.PartitionID]int32{}, pinned: map[record.PartitionID]int32{}, choosing: map[record.PartitionID]int{},
 		flaps: map[record.PartitionID]flap{}, transfers: map[record.PartitionID]*Transfer{}, moves: map[record.PartitionID]*Move{},
 		moveBackoff: map[record.PartitionID]moveBackoff{}, restarting: map[record.PartitionID]time.Time{},
-		waiting: map[record.PartitionID]string{}, slow: map[record.PartitionID]pendingElection{},
+		formerLeaders: map[record.PartitionID]metadata.ElectionStart{},
+		waiting:       map[record.PartitionID]string{}, slow: map[record.PartitionID]pendingElection{},
 	}
 }
 

@@ -16,7 +16,7 @@ func TestRetriesDeclinedMovesLessAndLessOften(t *testing.T) {
 	for try, wait := range []time.Duration{10 * time.Second, 20 * time.Second, 40 * time.Second, 80 * time.Second, 160 * time.Second,
 		moveBackoffMax, moveBackoffMax} {
 		p := w.partition()
-		starts := []Start{automaticStart(p, 3, KindPreferred)}
+		starts := []Start{startFor(causePreferred, p, 3)}
 		d.Begin(starts, w.now)
 		w.apply(&metadata.BeginElection{Elections: []metadata.ElectionStart{starts[0].ElectionStart}})
 		w.report(1, 0, 5)
@@ -24,7 +24,7 @@ func TestRetriesDeclinedMovesLessAndLessOften(t *testing.T) {
 		w.reported(w.plan(), KindReported)
 		d.pruneMoves(w.state.Image(), w.now)
 		require.Empty(t, d.moves)
-		require.Equal(t, moveBackoff{tries: try + 1, until: w.now.Add(wait)}, d.moveBackoff[w.id])
+		require.Equal(t, moveBackoff{cause: causePreferred, tries: try + 1, until: w.now.Add(wait)}, d.moveBackoff[w.id])
 	}
 	w.after(2 * moveBackoffMax)
 	d.pruneMoves(w.state.Image(), w.now)
@@ -37,12 +37,13 @@ func TestNotifiesLeaderOncePerTransfer(t *testing.T) {
 	p := w.partition()
 	leader := metadata.BrokerEpoch{ID: 1, Epoch: w.epoch[1]}
 	ask := func() *Transfer {
-		return d.HandOver([]Start{automaticStart(p, 3, KindPreferred)}, w.state.Image(), w.now)[0]
+		return d.HandOver([]Start{startFor(causePreferred, p, 3)}, w.state.Image(), w.now)[0]
 	}
 	h := ask()
 	require.Empty(t, d.Asked(metadata.BrokerEpoch{ID: 2, Epoch: w.epoch[2]}))
 	require.Empty(t, d.Asked(metadata.BrokerEpoch{ID: 1, Epoch: w.epoch[1] + 1}))
 	want := metadata.LeaderTransfer{Partition: w.id, LeaderEpoch: p.LeaderEpoch, To: 3, PauseMS: 1000}
+	want.Terms = &metadata.TransferTerms{Alternatives: []int32{}, Optional: true}
 	require.Equal(t, []metadata.LeaderTransfer{want}, d.Asked(leader))
 	require.Empty(t, d.Asked(leader), "its pause is not to be longer than it may be")
 
@@ -70,7 +71,7 @@ func TestNotifiesLeaderOncePerTransfer(t *testing.T) {
 func TestKeepsMoveOfUnknownOutcome(t *testing.T) {
 	w := newQuorumWorld(t, 1, 2, 3)
 	d := w.duties
-	starts := []Start{start(w.partition(), 3)}
+	starts := []Start{startFor(causeOperator, w.partition(), 3)}
 	first := d.Begin(starts, w.now)[0]
 	d.Done(first, []error{metadata.ErrOutcomeUnknown}, w.now)
 	require.Equal(t, first.Items[0].Move, d.moves[w.id])

@@ -59,7 +59,7 @@ func TestTransfereeThatDoesNotCatchUp(t *testing.T) {
 	attempts := func(w *planWorld) (n int) {
 		for w.partition().Leader == 1 {
 			n += len(w.reconcile())
-			require.LessOrEqual(t, n, plannedAttempts)
+			require.LessOrEqual(t, n, reliefAttempts)
 			w.after(TransferTimeout)
 		}
 		return n
@@ -72,7 +72,7 @@ func TestTransfereeThatDoesNotCatchUp(t *testing.T) {
 	t.Run("gets more attempts if the leader is drained", func(t *testing.T) {
 		w := newPlanWorld(t, metadata.RecoverWaitAll, 1, 2, 3)
 		w.duties.NoteDrained(w.brokerEpoch(1), true)
-		require.Equal(t, plannedAttempts, attempts(w))
+		require.Equal(t, reliefAttempts, attempts(w))
 	})
 	t.Run("is replaced once it is fenced", func(t *testing.T) {
 		w := newPlanWorld(t, metadata.RecoverWaitAll, 1, 2, 3)
@@ -86,7 +86,7 @@ func TestTransfereeThatDoesNotCatchUp(t *testing.T) {
 		w.duties.NoteDrained(w.brokerEpoch(1), true)
 		require.Len(t, w.reconcile(), 1)
 		w.duties.NoteDrained(w.brokerEpoch(1), false)
-		for range plannedAttempts + 1 {
+		for range reliefAttempts + 1 {
 			w.after(TransferTimeout)
 			require.Empty(t, w.reconcile())
 		}

@@ -10,10 +10,10 @@ var Reachability = []Mutant{
 		{control, `|| d.isUnreachable(node)`, ``},
 	}},
 	{"electUnreachable", "the report of an unreachable leader wins the election of its successor", []Edit{
-		{control, `if !l.isUnreachable(e.Leader.ID) {`, `if true {`},
+		{control, `if l.whyUnfit(p, e.Leader.ID) == "" {`, `if true {`},
 	}},
 	{"deposeInVain", "an unreachable leader is deposed although no successor can be elected", []Edit{
-		{control, `l.othersCanElect(p, p.Leader) && !failed`, `!failed`},
+		{control, `l.othersCanElect(l.image, p, p.Leader) && !failed`, `!failed`},
 	}},
 	{"awaitSuccessorForever", "a partition stays without a leader while reports for a successor are missing", []Edit{
 		{control, `mayStillReport && !timedOut`, `mayStillReport && (!timedOut || true)`},
