@@ -28,6 +28,7 @@ type term struct {
 type moveRequest struct {
 	starts   []control.Start
 	transfer *control.Transfer
+	then     metadata.Command // the operator's command, if the transfer only prepares it
 }
 
 // newTerm lets another controller take over.
@@ -40,7 +41,14 @@ func (w *World) newTerm() {
 	if w.Profile.KeepLeaders {
 		opt.PreferredInterval = 1 << 62
 	}
-	w.term = &term{reconciler: control.NewReconciler(opt, w.now), sessions: control.NewSessions(sessionTimeout),
+	session := sessionTimeout
+	if w.Profile.timed != nil {
+		session = w.timeouts.session
+		opt.HandoverPause = w.timeouts.transferPause()
+		opt.FailoverTimeout = w.timeouts.lagMax
+		opt.SessionTimeout = session
+	}
+	w.term = &term{reconciler: control.NewReconciler(opt, w.now), sessions: control.NewSessions(session),
 		requestedLeader: metadata.NoNode}
 	w.term.sessions.Sync(w.image(), w.now)
 	w.term.reconciler.Prepare(w.image(), w.now)
@@ -66,22 +74,41 @@ func (w *World) countTerm() {
 func (w *World) reconcile() {
 	w.expireSessions()
 	w.reportProbes()
+	w.plan()
+	for _, n := range w.nodes {
+		if n.isRegistered() {
+			w.sendRequests(n)
+		}
+	}
+}
+
+// plan sends the commands that operators wait for, and those of one reconciliation pass.
+func (w *World) plan() {
 	w.serveOperator()
-	t := w.term
-	plan := t.reconciler.Next(w.image(), w.now)
+	plan := w.term.reconciler.Next(w.image(), w.now)
 	for _, p := range plan.Proposals {
 		w.propose(p)
 	}
 	w.transferLeadership(plan.Successors)
-	for _, n := range w.nodes {
-		if !n.isRegistered() {
-			continue
-		}
-		q := reportRequest{to: n, brokerEpoch: n.brokerEpoch, reports: t.reconciler.Wanted(n.id), transfers: t.reconciler.Asked(n.epoch())}
-		if len(q.reports)+len(q.transfers) > 0 {
-			w.send(&message{from: controller, kind: "question", reportRequest: &q})
-		}
+}
+
+// sendRequests sends a node what the response to its heartbeat would request.
+func (w *World) sendRequests(n *node) {
+	reconciler := w.term.reconciler
+	q := reportRequest{to: n, brokerEpoch: n.brokerEpoch, reports: reconciler.Wanted(n.id), transfers: reconciler.TransfersFor(n.epoch(), w.now)}
+	if len(q.reports)+len(q.transfers) > 0 {
+		w.send(&message{from: controller, kind: "question", reportRequest: &q})
 	}
+}
+
+// requestReassignment is an operator's command to start, redirect or cancel a reassignment.
+func (w *World) requestReassignment(cmd *metadata.Reassign) {
+	starts := control.TransfersBefore(cmd, w.image())
+	if len(starts) == 0 {
+		w.send(&message{kind: "reassign", cmd: cmd})
+		return
+	}
+	w.term.moveRequest = &moveRequest{starts: starts, transfer: w.transferLeadership(starts)[0], then: cmd}
 }
 
 // expireSessions fences lost brokers: those that were silent for too long, and dead ones whose host refuses dials.
@@ -96,7 +123,12 @@ func (w *World) expireSessions() {
 			s.Refused(n.id, n.brokerEpoch, w.now)
 		}
 	}
-	if lost := s.Due(w.now); len(lost) > 0 {
+	w.fenceLost()
+}
+
+// fenceLost sends the command that fences the brokers whose sessions have ended.
+func (w *World) fenceLost() {
+	if lost := w.term.sessions.Due(w.now); len(lost) > 0 {
 		cmd := &metadata.FenceBrokers{Reason: "sim"}
 		for _, l := range lost {
 			cmd.Brokers = append(cmd.Brokers, l.BrokerEpoch)
@@ -166,11 +198,14 @@ func (w *World) serveOperator() {
 		t.reconciler.Unforce([]partitionID{w.id})
 		t.uncleanUntil = time.Time{}
 	}
-	if r := t.moveRequest; r == nil || !r.transfer.Ready() && w.now.Before(r.transfer.Deadline()) {
+	if r := t.moveRequest; r == nil || !r.transfer.Due(w.now) {
 		return
 	}
 	for _, p := range t.reconciler.Begin(t.moveRequest.starts, w.now) {
 		w.propose(p)
+	}
+	if cmd := t.moveRequest.then; cmd != nil {
+		w.send(&message{kind: "reassign", cmd: cmd})
 	}
 	t.moveRequest = nil
 }

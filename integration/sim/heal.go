@@ -49,6 +49,12 @@ func (w *World) heal() {
 
 // endFaults stops injecting faults and returns the nodes that stay down.
 func (w *World) endFaults() (dead []int32) {
+	w.endRandomFaults()
+	return w.leaveDown()
+}
+
+// endRandomFaults stops injecting faults, and empties the network.
+func (w *World) endRandomFaults() {
 	w.healing, w.blocked = true, nil
 	for len(w.net) > 0 { // messages in flight arrive or get lost
 		if m := w.net[0]; m.cmd != nil && w.rng.IntN(2) == 0 {
@@ -58,7 +64,6 @@ func (w *World) endFaults() (dead []int32) {
 		w.dropMessage(0)
 	}
 	w.check()
-	return w.leaveDown()
 }
 
 // runHealthy lets every node but the dead ones work for a moment without faults.

@@ -128,6 +128,9 @@ func (w *World) logConfig(*metadata.Topic) logstore.LogConfig {
 		c.Compact, c.CleanupDelete, c.MinDirtyRatio, c.DeleteRetentionMS = true, false, 0, deleteRetention.Milliseconds()
 		c.SegmentMS = segmentAge.Milliseconds()
 	}
+	if w.Profile.timed != nil {
+		c.SegmentBytes = 1 << 20 // a response ends with its segment, and a slow follower must be able to keep up
+	}
 	if w.Profile.maxLag {
 		c.MaxCompactionLagMS = maxCompactionLag.Milliseconds()
 	}
@@ -239,7 +242,8 @@ func (n *node) finishStart(s *starting) {
 // newSteps returns the process's replicas, which run by steps.
 func (n *node) newSteps(dir *logstore.Dir) (*replica.Steps, error) {
 	opt := replica.Options{NodeID: n.id, Dir: dir, Controller: noController{}, Dial: noDial, Config: n.w.logConfig, Now: n.w.clock,
-		FollowerReads: n.w.Profile.followerReads && !n.leaderReadsOnly, FetchBatches: n.fetchBatches}
+		FollowerReads: n.w.Profile.followerReads && !n.leaderReadsOnly, FetchBatches: n.fetchBatches,
+		LagMax: n.w.timeouts.lagMax, FetchWaitMax: n.w.timeouts.fetchWait}
 	if n.w.Profile.tiered {
 		opt.RemoteSnapshot = n.w.remoteSnapshot
 		opt.RemoteBatches = n.w.remoteBatches

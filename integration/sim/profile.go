@@ -39,6 +39,8 @@ type Profile struct {
 	rollbacks     bool // disks go back to earlier copies (rollback.go)
 	tiered        bool // the nodes have a store (tier.go)
 	tieredLater   bool // a script enables tiering itself
+
+	timed func(*timedRun) // runs between the random steps and the heal (timed.go); nil: nothing does
 }
 
 // Action is what one step does.
@@ -179,6 +181,8 @@ func Profiles() []Profile {
 			Weights: mix(map[Action]int{Power: 0, Rot: 8, repairRanges: 30, Fail: 8, Full: 6, Checkpoint: 20, Flush: 60}),
 			Expect:  []string{"rot", "directory offline", "disk full", "damage reported", "acked"}},
 		plannedProfile(),
+		livenessProfile(),
+		pausesProfile(),
 		transactionsProfile(),
 		importProfile(),
 		unreachableProfile(),

@@ -49,6 +49,11 @@ func Run(seed uint64, p Profile, counts map[string]int) (r Result) {
 	for r.Steps = range p.Steps {
 		step(sampler.draw(w.rng.IntN(sampler.sum)))
 	}
+	if p.timed != nil {
+		run := w.newTimedRun()
+		p.timed(run)
+		run.end()
+	}
 	heal()
 	return r
 }

@@ -178,7 +178,9 @@ func (w *World) checkHighWatermarks() {
 		if hw > l.EndOffset() || hw < start {
 			w.fail("I6: node %d has high watermark %d, log %d to %d", n.id, hw, start, l.EndOffset())
 		}
-		w.note("node %d: high watermark %d to %d (leads %v), end %d", n.id, n.observed.hw, hw, led, l.EndOffset())
+		if w.Profile.timed == nil { // a steady producer would push everything else out of the trace
+			w.note("node %d: high watermark %d to %d (leads %v), end %d", n.id, n.observed.hw, hw, led, l.EndOffset())
+		}
 		from := max(n.observed.hw, start)
 		for off := from; off < hw; off++ {
 			e := w.entryAt(l, off)

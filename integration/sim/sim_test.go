@@ -24,9 +24,9 @@ var (
 
 func profiles(t *testing.T) []Profile {
 	all := append(Profiles(), Profile{Name: "swarm"})
-	if *profileFlag == "" { // transactions, follower reads, tiering and rollbacks add no faults that would expose a mutant of replication
+	if *profileFlag == "" { // the other profiles add no faults that would expose a mutant of replication
 		return slices.DeleteFunc(all, func(p Profile) bool {
-			return (p.transactions || p.followerReads || p.tiered || p.rollbacks) && os.Getenv(mutantVariable) != ""
+			return (p.transactions || p.followerReads || p.tiered || p.rollbacks || p.timed != nil) && os.Getenv(mutantVariable) != ""
 		})
 	}
 	for _, p := range all {

@@ -47,6 +47,8 @@ type World struct {
 	healing   bool
 	blocked   map[[2]int32]bool // pairs from, to between which no message passes
 
+	timeouts timeouts // zero unless the schedule has a timed run
+
 	streams   bool                    // followers are distant (streams.go)
 	wal       logstore.WALOptions     // of all nodes; zero: they have no write-ahead log
 	distances map[int32]time.Duration // by follower
@@ -71,7 +73,10 @@ func newWorld(seed uint64, p Profile) *World {
 		Profile: p, Counts: map[string]int{}, rng: rand.New(rand.NewPCG(seed, 0x5eed)), now: time.UnixMilli(epochMilli),
 		state: metadata.NewState(), index: 10,
 		id:      record.PartitionID{Topic: record.TopicID{1, 6: 0x40, 8: 0x80}},
-		streams: !p.Scripted && streamsIn(seed), distances: map[int32]time.Duration{},
+		streams: !p.Scripted && p.timed == nil && streamsIn(seed), distances: map[int32]time.Duration{},
+	}
+	if p.timed != nil {
+		w.timeouts = w.drawTimeouts()
 	}
 	if !p.Scripted && seed%3 != 0 {
 		w.wal = logstore.WALOptions{Bytes: 64 << 10, Always: true}
@@ -133,6 +138,9 @@ func (w *World) note(format string, a ...any) {
 	if w.forward != nil {
 		w.forward(fmt.Sprintf(format, a...))
 		return
+	}
+	if w.Profile.timed != nil {
+		format = w.now.UTC().Format("04:05.000 ") + format
 	}
 	w.trace = append(w.trace, fmt.Sprintf(format, a...))
 	if len(w.trace) > traceLines {

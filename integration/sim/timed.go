@@ -1,0 +1,360 @@
+package sim
+
+import (
+	"slices"
+	"time"
+
+	"cordwood/fsm/metadata"
+	"cordwood/fsm/partition"
+	"cordwood/logstore/vfs"
+)
+
+// The other schedules draw each step at random, so they say nothing about how long a client waits. In a timed run every node works as
+// promptly as its settings allow, and a message takes one step. So a wait in simulated time is the protocol's own, and can be compared
+// with a bound. liveness.go and pauses.go do that.
+
+const (
+	tickInterval = 250 * time.Millisecond // of a real node's timeouts and retries
+	hungCall     = 4 * time.Second        // a real node reports a disk call that has not returned after this long
+)
+
+// timeouts are the settings of all nodes.
+type timeouts struct {
+	heartbeat time.Duration // cluster.heartbeat_interval
+	session   time.Duration // cluster.session_timeout
+	fetchWait time.Duration // replication.fetch_wait_max
+	lagMax    time.Duration // replication.lag_time_max
+}
+
+// drawTimeouts returns the defaults in half of the schedules. The others have short and long ones, up to the limits of validation: a
+// session of two heartbeats, and a lag of two fetch waits.
+func (w *World) drawTimeouts() timeouts {
+	const ms = time.Millisecond
+	if w.chance(50) {
+		return timeouts{heartbeat: 500 * ms, session: 4 * time.Second, fetchWait: 500 * ms, lagMax: 10 * time.Second}
+	}
+	t := timeouts{
+		heartbeat: pick(w.rng, 50*ms, 500*ms, 2*time.Second, 10*time.Second),
+		lagMax:    pick(w.rng, 500*ms, 2*time.Second, 10*time.Second, 30*time.Second),
+	}
+	t.session = t.heartbeat * pick[time.Duration](w.rng, 2, 2, 3, 8)
+	t.fetchWait = t.lagMax / pick[time.Duration](w.rng, 2, 20)
+	return t
+}
+
+func (t timeouts) String() string {
+	return sprintf("heartbeat %v, session %v, fetch wait %v, lag %v", t.heartbeat, t.session, t.fetchWait, t.lagMax)
+}
+
+// step is how long a message takes between healthy nodes. Short timeouts are meant for a fast network.
+func (t timeouts) step() time.Duration { return min(25*time.Millisecond, t.heartbeat/5, t.lagMax/50) }
+
+// transferPause is how long a leader pauses for a successor.
+func (t timeouts) transferPause() time.Duration { return t.session / 4 }
+
+// diskFault is a lasting fault of a node's disk.
+type diskFault string
+
+const (
+	healthyDisk diskFault = ""
+	hungWrites  diskFault = "hung writes"
+	hungSyncs   diskFault = "hung fsyncs"
+	fullDisk    diskFault = "full disk"
+)
+
+// timedNode is a node in a timed run.
+type timedNode struct {
+	*node
+
+	fetchDelay   time.Duration // added to each of its fetches, and to each response
+	copiesSlowly bool          // each response to it holds one batch
+	diskFault    diskFault
+	silent       bool // while it is down, its host refuses no connections
+	drained      bool
+
+	hangsSince    time.Time // zero unless a disk call hangs
+	nextHeartbeat time.Time
+	nextTick      time.Time
+	fetches       []*timedFetch // at most one for each leader
+}
+
+// timedFetch is a fetch with the time of its next stage.
+type timedFetch struct {
+	*fetch
+	due       time.Time
+	heldUntil time.Time // while nothing is new
+}
+
+// timedMessage is any other message with the time of its arrival.
+type timedMessage struct {
+	*message
+	due time.Time
+}
+
+// timedRun drives a world by the clock.
+type timedRun struct {
+	w        *World
+	nodes    []*timedNode // by id - 1
+	queue    []timedMessage
+	producer steadyProducer
+}
+
+// newTimedRun ends the random faults, and starts every node that is down.
+func (w *World) newTimedRun() *timedRun {
+	w.endRandomFaults()
+	r := &timedRun{w: w}
+	r.producer.restart(w.now)
+	for _, n := range w.nodes {
+		if !n.up() {
+			n.start()
+		}
+		r.nodes = append(r.nodes, &timedNode{node: n})
+	}
+	return r
+}
+
+func (r *timedRun) node(id int32) *timedNode { return r.nodes[id-1] }
+
+// leader returns the node that leads by the newest metadata, or nil.
+func (r *timedRun) leader() *timedNode {
+	if id := r.w.partitionState().Leader; id != metadata.NoNode {
+		return r.node(id)
+	}
+	return nil
+}
+
+// advance lets one step of time pass.
+func (r *timedRun) advance() {
+	w := r.w
+	w.now = w.now.Add(w.timeouts.step())
+	r.deliverDue()
+	for _, n := range r.nodes {
+		if n.up() {
+			r.runNode(n)
+		}
+	}
+	r.produce()
+	r.runController()
+	w.check()
+}
+
+// runFor lets time pass.
+func (r *timedRun) runFor(d time.Duration) {
+	for end := r.w.now.Add(d); r.w.now.Before(end); {
+		r.advance()
+	}
+}
+
+// runNode does what is due on a running node.
+func (r *timedRun) runNode(n *timedNode) {
+	r.applyMetadata(n)
+	r.moveFetches(n)
+	r.flush(n)
+	if !r.w.now.Before(n.nextTick) {
+		n.nextTick = r.w.now.Add(tickInterval)
+		n.dir.Tick(r.w.now)
+		n.tick()
+	}
+	if !r.w.now.Before(n.nextHeartbeat) {
+		r.w.send(&message{from: n.id, kind: "heartbeat", heartbeatReport: &heartbeatReport{from: n.epoch()}})
+	}
+	r.schedule()
+	r.w.check()
+}
+
+// schedule takes over the messages that nodes have sent.
+func (r *timedRun) schedule() {
+	w := r.w
+	for _, m := range w.net {
+		due := w.now.Add(w.timeouts.step())
+		if m.ack != nil {
+			due = due.Add(r.node(m.from).fetchDelay + w.timeouts.step()) // after the fetch that was sent before it
+		}
+		if m.heartbeatReport != nil {
+			r.node(m.from).nextHeartbeat = w.now.Add(w.timeouts.heartbeat)
+		}
+		r.queue = append(r.queue, timedMessage{m, due})
+	}
+	w.net = nil
+}
+
+// deliverDue delivers the messages whose time has come.
+func (r *timedRun) deliverDue() {
+	queue := r.queue
+	r.queue = nil
+	for _, m := range queue {
+		if r.w.now.Before(m.due) {
+			r.queue = append(r.queue, m)
+			continue
+		}
+		r.w.arrive(m.message)
+		if m.heartbeatReport != nil {
+			r.respondToHeartbeat(r.node(m.from))
+		}
+		r.schedule()
+		r.w.check()
+	}
+}
+
+// respondToHeartbeat passes a node's status to the controller. Only the response carries the controller's requests.
+func (r *timedRun) respondToHeartbeat(n *timedNode) {
+	if !n.isRegistered() {
+		return
+	}
+	w, reconciler := r.w, r.w.term.reconciler
+	w.unfence(n.node)
+	reconciler.NoteDrained(n.epoch(), n.drained)
+	reconciler.NoteFull(n.epoch(), n.replicas.DiskFull())
+	reconciler.NotePace(n.epoch(), r.reportedDiskLatency(n), w.now)
+	w.sendRequests(n.node)
+}
+
+func (r *timedRun) reportedDiskLatency(n *timedNode) time.Duration {
+	if n.hangsSince.IsZero() || r.w.now.Sub(n.hangsSince) < hungCall {
+		return 0
+	}
+	return r.w.now.Sub(n.hangsSince)
+}
+
+// runController runs one pass of the controller, whose commands commit at once.
+func (r *timedRun) runController() {
+	w := r.w
+	r.schedule()
+	w.term.sessions.Sync(w.image(), w.now)
+	for _, n := range r.nodes {
+		if !n.up() && !n.silent {
+			w.term.sessions.Closed(n.id, n.brokerEpoch, n.brokerEpoch)
+			w.term.sessions.Refused(n.id, n.brokerEpoch, w.now)
+		}
+	}
+	w.fenceLost()
+	w.plan()
+	commands := w.net
+	w.net = nil
+	for _, m := range commands {
+		w.arrive(m)
+	}
+}
+
+// beginHang records that a node has made a disk call that does not return.
+func (r *timedRun) beginHang(n *timedNode) {
+	if n.hangsSince.IsZero() {
+		n.hangsSince = r.w.now
+		r.w.note("node %d: a disk call hangs", n.id)
+	}
+}
+
+// holdsWriteLock reports whether a node hangs in a write, which keeps its replica from appending and from changing its role.
+func (n *timedNode) holdsWriteLock() bool { return n.diskFault == hungWrites && !n.hangsSince.IsZero() }
+
+// applyMetadata lets a node apply the new metadata, as far as its disk allows.
+func (r *timedRun) applyMetadata(n *timedNode) {
+	w := r.w
+	for n.up() && n.applied < len(w.images)-1 {
+		old, next := w.images[n.applied].Partition(w.id), w.images[n.applied+1].Partition(w.id)
+		changesRole := old.LeaderEpoch != next.LeaderEpoch || old.Leader != next.Leader
+		if changesRole && next.Leader == n.id && n.diskFault == hungWrites {
+			r.beginHang(n)
+		}
+		if changesRole && n.holdsWriteLock() {
+			return
+		}
+		n.replay(1)
+		w.check()
+	}
+}
+
+// flush runs a node's fsyncs, unless they hang.
+func (r *timedRun) flush(n *timedNode) {
+	p := n.replica()
+	if p == nil || p.Record() == nil {
+		return
+	}
+	unflushed := partition.Position(p.Record(), p.Log()) < p.Log().EndOffset()
+	switch {
+	case !unflushed:
+		r.w.sendAcks(n.node)
+	case n.diskFault == hungSyncs || n.diskFault == hungWrites:
+		r.beginHang(n)
+	default:
+		n.flush()
+	}
+}
+
+// moveFetches moves a node's fetches on, and sends the next one to each leader that has none.
+func (r *timedRun) moveFetches(n *timedNode) {
+	if n.holdsWriteLock() {
+		return
+	}
+	n.fetches = slices.DeleteFunc(n.fetches, func(f *timedFetch) bool { return r.moveFetch(n, f) })
+	for _, leader := range n.replicas.Leaders() {
+		if slices.ContainsFunc(n.fetches, func(f *timedFetch) bool { return f.to.id == leader }) {
+			continue
+		}
+		f := &fetch{from: n.node, to: r.w.node(leader), brokerEpoch: n.brokerEpoch, step: n.replicas.Ask(leader)}
+		n.fetches = append(n.fetches, &timedFetch{fetch: f, due: r.w.now.Add(n.fetchDelay)})
+	}
+}
+
+// moveFetch takes a fetch to its next stage if that is due, and reports whether the fetch has ended.
+func (r *timedRun) moveFetch(n *timedNode, f *timedFetch) (ended bool) {
+	w := r.w
+	if f.brokerEpoch != n.brokerEpoch || !slices.Contains(n.replicas.Leaders(), f.to.id) {
+		return true
+	}
+	if w.now.Before(f.due) {
+		return false
+	}
+	if f.stage() == responseInFlight {
+		r.takeResponse(n, f.fetch)
+		return true
+	}
+	if f.to.up() && f.stage() == requestInFlight {
+		w.receiveFetch(f.fetch, n.copiesSlowly)
+		f.to.sendSessionUpdates()
+		f.heldUntil = w.now.Add(w.timeouts.fetchWait)
+	}
+	if w.now.Before(f.heldUntil) && f.hasNothingNew() {
+		return false
+	}
+	if !f.to.up() || !w.respond(f.fetch, n.copiesSlowly) {
+		w.breakConnection(f.fetch)
+		return true
+	}
+	f.due = w.now.Add(n.fetchDelay)
+	return false
+}
+
+// hasNothingNew reports whether a real leader would hold the fetch: it carries no position, and the follower has all records.
+func (f *fetch) hasNothingNew() bool {
+	leader, follower := f.to.leader(), f.from.replica()
+	if leader == nil || follower == nil || len(f.step.Request.Topics) > 0 {
+		return false
+	}
+	return follower.Record() == leader.Record() && follower.Log().EndOffset() == f.to.replica().Log().EndOffset()
+}
+
+func (r *timedRun) takeResponse(n *timedNode, f *fetch) {
+	hasRecords := len(f.resp.Topics) > 0 && len(f.resp.Topics[0].Partitions[0].RecordBatches) > 0
+	if hasRecords && n.diskFault == hungWrites {
+		r.beginHang(n)
+		return
+	}
+	r.w.applyResponse(f)
+}
+
+// end hands the world back for its heal. A process that hangs in a disk call is killed.
+func (r *timedRun) end() {
+	for _, n := range r.nodes {
+		if n.up() && !n.hangsSince.IsZero() {
+			n.crash(vfs.CrashKeep)
+		}
+		for _, f := range n.fetches {
+			r.w.breakConnection(f.fetch)
+		}
+	}
+	for _, m := range r.queue {
+		r.w.send(m.message)
+	}
+	r.w.newTerm() // the heal sends no status that would end a demotion
+}
