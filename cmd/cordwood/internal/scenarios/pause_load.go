@@ -87,7 +87,8 @@ func (r *pauseRun) planTopics() (topics []pauseTopic) {
 		topics = append(topics, pauseTopic{Stream: Stream{Client: Franz, Subject: Uninvolved}, name: "uninvolved", rule: metadata.RuleISR,
 			assignment: [][]int32{r.spares}, rate: probeRate, connect: r.connectFranz})
 	}
-	return append(topics, pauseTopic{Stream: Stream{Client: Franz, Subject: Transactions}, name: "transactions", rule: metadata.RuleISR,
+	// Under isr, a slow follower would delay each transaction several times over, and that would hide the event.
+	return append(topics, pauseTopic{Stream: Stream{Client: Franz, Subject: Transactions}, name: "transactions", rule: metadata.RuleQuorum,
 		assignment: r.assignment(1), rate: probeRate, connect: r.connectTransactions})
 }
 

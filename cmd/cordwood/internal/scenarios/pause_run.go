@@ -146,7 +146,7 @@ func (r *pauseRun) warmUp(ctx context.Context) error {
 	if err := harness.Sleep(ctx, eventDue-r.now()); err != nil {
 		return err
 	}
-	if err := r.awaitComplete(ctx, r.now(), setupTimeout); err != nil {
+	if err := poll(ctx, setupTimeout, func(context.Context) error { return r.checkComplete(r.now() - r.steadyWait()) }); err != nil {
 		return fmt.Errorf("before the event: %w", err)
 	}
 	if err := r.checkRoles(ctx); err != nil {
@@ -156,6 +156,16 @@ func (r *pauseRun) warmUp(ctx context.Context) error {
 		s.forgetErrors()
 	}
 	return nil
+}
+
+// steadyWait is the age up to which an outstanding record is no backlog. A record can wait for the slow follower twice: for the request
+// before it, and for its own.
+func (r *pauseRun) steadyWait() time.Duration {
+	const healthy = 250 * time.Millisecond
+	if r.slowFollower {
+		return healthy + 2*slowFollowerLag
+	}
+	return healthy
 }
 
 func (r *pauseRun) verifySlowFollower(ctx context.Context) error {
@@ -191,14 +201,16 @@ func (r *pauseRun) checkRoles(ctx context.Context) error {
 
 // awaitComplete waits until no record that was due before end is outstanding. The load continues meanwhile.
 func (r *pauseRun) awaitComplete(ctx context.Context, end, limit time.Duration) error {
-	return poll(ctx, limit, func(context.Context) error {
-		for _, s := range r.streams {
-			if err := s.checkComplete(end); err != nil {
-				return err
-			}
+	return poll(ctx, limit, func(context.Context) error { return r.checkComplete(end) })
+}
+
+func (r *pauseRun) checkComplete(end time.Duration) error {
+	for _, s := range r.streams {
+		if err := s.checkComplete(end); err != nil {
+			return err
 		}
-		return nil
-	})
+	}
+	return nil
 }
 
 // measure causes the event, waits for the clients and reads back what they wrote.

@@ -45,11 +45,10 @@ func (r *readBack) fill(ctx context.Context, admin *client.Client, topic string)
 	if !p.Led() {
 		return errors.New("the partition has no leader")
 	}
-	logEnd, reported := p.LogEndOffsets[p.Leader]
-	if !reported {
-		return fmt.Errorf("the leader, node %d, does not report its log end offset", p.Leader)
+	r.logEnd, err = logEndOf(ctx, admin, &p)
+	if err != nil {
+		return err
 	}
-	r.logEnd = logEnd
 	// A new leader refuses ListOffsets until it has committed its log, so the high watermark is found by fetching up to it.
 	for r.readEnd < r.logEnd {
 		request := client.ReadRequest{Topic: topic, From: map[int32]int64{r.partition: r.readEnd}, Most: math.MaxInt32, Bytes: fetchBytes}
@@ -68,4 +67,18 @@ func (r *readBack) fill(ctx context.Context, admin *client.Client, topic string)
 		r.readEnd = read.Next[r.partition]
 	}
 	return nil
+}
+
+// logEndOf returns the log end offset of a partition's leader. For Kafka, which has no commit rules and reports no log end, it returns
+// the latest offset: a new leader refuses that until its high watermark covers every acknowledged record.
+func logEndOf(ctx context.Context, admin *client.Client, p *client.Partition) (int64, error) {
+	if p.Info.Rule == "" {
+		ends, err := admin.AllOffsets(ctx, p.Topic, []int32{p.Number}, client.End)
+		return ends[p.Number], err
+	}
+	logEnd, reported := p.LogEndOffsets[p.Leader]
+	if !reported {
+		return 0, fmt.Errorf("the leader, node %d, does not report its log end offset", p.Leader)
+	}
+	return logEnd, nil
 }
