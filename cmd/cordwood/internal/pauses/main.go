@@ -101,7 +101,10 @@ func newSeries(opt *options, logs string) *series {
 		s.baseline = newBuild(opt.baseline+" (baseline)", scenarios.PauseOptions{Binary: opt.baseline, Relays: opt.relays})
 	}
 	if opt.kafka != "" {
-		kafka := func(dir string) scenarios.Kafka { return &systems.Kafka{Script: opt.kafka, Dir: dir} }
+		kafka := func(dir string) scenarios.Kafka {
+			// Every JVM is new. Its optimising compiler would take the cores during the measurement, and lengthen Kafka's pauses.
+			return &systems.Kafka{Script: opt.kafka, Dir: dir, JavaOptions: "-XX:TieredStopAtLevel=1"}
+		}
 		s.kafka = newBuild("Kafka", scenarios.PauseOptions{Kafka: kafka, Relays: opt.relays})
 	}
 	return s

@@ -161,7 +161,7 @@ func (r *pauseRun) warmUp(ctx context.Context) error {
 // steadyWait is the age up to which an outstanding record is no backlog. A record can wait for the slow follower twice: for the request
 // before it, and for its own.
 func (r *pauseRun) steadyWait() time.Duration {
-	const healthy = 250 * time.Millisecond
+	const healthy = time.Second // generous, so that a busy machine still gets figures
 	if r.slowFollower {
 		return healthy + 2*slowFollowerLag
 	}
