@@ -14,8 +14,8 @@ const plannedLimit = time.Second
 
 var columns = []string{"isr", "quorum", scenarios.Uninvolved, scenarios.OffsetCommits, scenarios.Transactions}
 
-const legend = "Seconds until the acknowledgement / until the consumer has the record: the longest wait of a run, as the median of the rounds.\n" +
-	"Errors and lost records are summed over the rounds, and shown if there are any. Bold: a planned operation above 1 s.\n"
+const legend = "Seconds until the acknowledgement / until the consumer has the record: the longest wait of a run, as the median of\n" +
+	"the rounds. Errors and lost records are summed, and shown if there are any. Bold: a planned operation above 1 s.\n"
 
 // report returns a table for each build, and the verdict, in Markdown.
 func (s *series) report(events []scenarios.Event, failures, explained []string) string {

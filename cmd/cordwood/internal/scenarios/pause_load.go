@@ -155,8 +155,10 @@ func (r *pauseRun) fill(ctx context.Context) error {
 	return c.ProduceSync(ctx, records...).FirstErr()
 }
 
+type coordinatorLookup func(ctx context.Context, ids ...string) kadm.FindCoordinatorResponses
+
 // findCoordinated returns a group id or a transactional id whose coordinator is the target. The first call creates the internal topic.
-func (r *pauseRun) findCoordinated(ctx context.Context, find func(context.Context, ...string) kadm.FindCoordinatorResponses) (string, error) {
+func (r *pauseRun) findCoordinated(ctx context.Context, find coordinatorLookup) (string, error) {
 	ids := make([]string, metadata.InternalPartitions)
 	for i := range ids {
 		ids[i] = "pauses-" + strconv.Itoa(i)

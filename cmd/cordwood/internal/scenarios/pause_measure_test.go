@@ -69,7 +69,8 @@ func TestFailedCommitsAreCountedAndRepeated(t *testing.T) {
 }
 
 func TestRelayReportsOutcomesAndDeliveries(t *testing.T) {
-	const script = `read key; echo "acked $key 3 7"; echo "read $key"; read key; echo "error gone"; echo "failed $key too late"; cat >/dev/null`
+	const script = `read key; echo "acked $key 3 7"; echo "read $key"
+		read key; echo "error gone"; echo "failed $key too late"; cat >/dev/null`
 	s := newStream(isrStream, time.Now())
 	c, err := Relay{Client: "sh", Command: []string{"sh", "-c", script}}.connect(nil, "orders", s.consumption)
 	require.NoError(t, err)

@@ -24,7 +24,7 @@ import (
 //	acked KEY PARTITION OFFSET
 //	failed KEY MESSAGE    the producer gave up on the record
 //	read KEY              the consumer has the record
-//	error MESSAGE         the consumer returned an error
+//	error MESSAGE         a client returned an error that belongs to no record
 type Relay struct {
 	Client  string
 	Command []string
