@@ -28,24 +28,32 @@ type sample struct {
 	rate int64 // the throttle
 }
 
-// copyProgress records when the added replicas of a move last changed their size, and when they last gained on the leader.
+// copyProgress records when the added replicas of a move last changed their size, and whether they gain on the leader.
 type copyProgress struct {
 	bytes int64
 	since time.Time
 
-	leastLag int64 // bytes
-	gainedAt time.Time
+	lag        int64     // in bytes, at lagAt
+	lagAt      time.Time // zero if the lag is unknown
+	notGaining bool      // the lag did not fall in the stallAfter before lagAt
 }
 
-// next returns the progress after another observation.
-func (c copyProgress) next(bytes, lag int64, now time.Time) copyProgress {
+// observeSize records the total size of the added replicas.
+func (c *copyProgress) observeSize(bytes int64, now time.Time) {
 	if c.since.IsZero() || bytes != c.bytes {
 		c.bytes, c.since = bytes, now
 	}
-	if c.gainedAt.IsZero() || lag < c.leastLag {
-		c.leastLag, c.gainedAt = lag, now
+}
+
+// observeLag records how many bytes they lack. Nodes report their sizes at different times, so only lags far apart are compared.
+func (c *copyProgress) observeLag(lag int64, now time.Time) {
+	switch {
+	case c.lagAt.IsZero():
+		c.lag, c.lagAt = lag, now
+	case now.Sub(c.lagAt) >= stallAfter:
+		c.notGaining = lag >= c.lag
+		c.lag, c.lagAt = lag, now
 	}
-	return c
 }
 
 func (r *run) stall(reasons ...string) {
@@ -62,12 +70,15 @@ func (r *run) watchCopies(image *metadata.Image, active []metadata.PlannedMove, 
 	for i := range active {
 		m := &active[i]
 		p, added := image.Partition(m.Partition), m.Added()
-		var bytes, lag int64
+		var bytes int64
 		for _, id := range added {
 			bytes += usage[id].Sizes[m.Partition]
-			lag += usage[p.Leader].Sizes[m.Partition] - usage[id].Sizes[m.Partition]
 		}
-		c := r.copies[m.Partition].next(bytes, lag, now)
+		c := r.copies[m.Partition]
+		c.observeSize(bytes, now)
+		if size, reported := usage[p.Leader].Sizes[m.Partition]; reported {
+			c.observeLag(size*int64(len(added))-bytes, now)
+		}
 		copies[m.Partition] = c
 		behind := slices.IndexFunc(added, func(id int32) bool { return awaitsCatchUp(image, p, id) })
 		if why := whyNotCopying(image, m); why != "" {
@@ -76,8 +87,8 @@ func (r *run) watchCopies(image *metadata.Image, active []metadata.PlannedMove, 
 			r.stall(noRoom(added[i]))
 		} else if now.Sub(c.since) >= stallAfter {
 			r.stall(whyNoProgress(image, p, m, usage))
-		} else if behind >= 0 && now.Sub(c.gainedAt) >= stallAfter {
-			r.stall(fmt.Sprintf("node %d copies %s no faster than producers write to it: raise the throttle, or wait for less load",
+		} else if behind >= 0 && c.notGaining {
+			r.stall(fmt.Sprintf("node %d copies %s no faster than producers write to it: check its link, disk and replication throttles",
 				added[behind], partitionName(image, p)))
 		}
 	}
