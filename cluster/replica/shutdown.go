@@ -29,11 +29,15 @@ func (m *Manager) PrepareShutdown(ctx context.Context) error {
 	lastProgress := m.now()
 	for {
 		var lag int64
-		waiting = slices.DeleteFunc(waiting, func(p *Partition) bool {
+		isPrepared := func(p *Partition) bool {
 			behind := p.prepareShutdown()
 			lag += behind
 			return behind == 0
-		})
+		}
+		waiting = slices.DeleteFunc(waiting, isPrepared)
+		if len(waiting) == 0 { // this node may have gained leaderships meanwhile
+			waiting = slices.DeleteFunc(m.all(), isPrepared)
+		}
 		if len(waiting) == 0 {
 			return nil
 		}

@@ -43,7 +43,7 @@ func TestNotifiesLeaderOncePerTransfer(t *testing.T) {
 	require.Empty(t, d.Asked(metadata.BrokerEpoch{ID: 2, Epoch: w.epoch[2]}))
 	require.Empty(t, d.Asked(metadata.BrokerEpoch{ID: 1, Epoch: w.epoch[1] + 1}))
 	want := metadata.LeaderTransfer{Partition: w.id, LeaderEpoch: p.LeaderEpoch, To: 3, PauseMS: 1000}
-	want.Terms = &metadata.TransferTerms{Alternatives: []int32{}, Optional: true}
+	want.Terms = &metadata.TransferTerms{Optional: true}
 	require.Equal(t, []metadata.LeaderTransfer{want}, d.Asked(leader))
 	require.Empty(t, d.Asked(leader), "its pause is not to be longer than it may be")
 

@@ -157,15 +157,22 @@ func (d *Reconciler) Asked(broker metadata.BrokerEpoch) (items []metadata.Leader
 	for _, id := range ids[:min(len(ids), maxHeartbeatItems)] {
 		h := d.transfers[id]
 		h.sent = true
-		item := metadata.LeaderTransfer{
+		items = append(items, metadata.LeaderTransfer{
 			Partition: id, LeaderEpoch: h.start.LeaderEpoch, To: h.successors[0], PauseMS: int32(d.opt.HandoverPause.Milliseconds()),
-		}
-		if len(h.successors) > 1 || h.start.isOptional() {
-			item.Terms = &metadata.TransferTerms{Alternatives: slices.Clone(h.successors[1:]), Optional: h.start.isOptional()}
-		}
-		items = append(items, item)
+			Terms: h.terms(),
+		})
 	}
 	return items
+}
+
+// terms returns what the leader must know beyond the first successor, or nil.
+func (h *Transfer) terms() *metadata.TransferTerms {
+	terms := &metadata.TransferTerms{Optional: h.start.isOptional(), Leaving: h.start.cause == causeRelief}
+	terms.Alternatives = append(terms.Alternatives, h.successors[1:]...)
+	if terms.Alternatives == nil && !terms.Optional && !terms.Leaving {
+		return nil
+	}
+	return terms
 }
 
 // Ready records a leader's reports that successors have caught up. It ignores stale epochs.

@@ -2,10 +2,12 @@ package control
 
 import (
 	"testing"
+	"time"
 
 	"github.com/stretchr/testify/require"
 
 	"cordwood/fsm/metadata"
+	"cordwood/logstore/record"
 )
 
 // transfer carries out moves under the ISR rule at once.
@@ -92,4 +94,80 @@ func TestTransfereeThatDoesNotCatchUp(t *testing.T) {
 		}
 		require.EqualValues(t, 1, w.partition().Leader)
 	})
+}
+
+func TestTransferTimesOutOnlyAfterItsRequestWasSent(t *testing.T) {
+	w := newPlanWorld(t, metadata.RecoverWaitAll, 1, 2, 3)
+	w.duties.opt.SessionTimeout = 20 * time.Second
+	h := w.duties.HandOver(AskMove(w.state.Image(), []record.PartitionID{w.id}, 2).Moves, w.state.Image(), w.now)[0]
+	w.after(10 * time.Second)
+	require.False(t, h.Due(w.now))
+	require.Len(t, w.duties.TransfersFor(w.brokerEpoch(1), w.now), 1)
+	require.False(t, h.Due(w.now.Add(TransferTimeout-1)))
+	require.True(t, h.Due(w.now.Add(TransferTimeout)))
+}
+
+func TestElectsTheSuccessorThatTheLeaderReports(t *testing.T) {
+	w := newPlanWorld(t, metadata.RecoverWaitAll, 1, 2, 3)
+	w.duties.NoteDrained(w.brokerEpoch(1), true)
+	sent := w.reconcile()
+	require.Equal(t, &metadata.TransferTerms{Alternatives: []int32{3}, Leaving: true}, sent[0].Terms)
+	sent[0].To = 3
+	w.duties.Ready(w.brokerEpoch(1), sent)
+	w.reconcile()
+	require.EqualValues(t, 3, w.partition().Leader)
+}
+
+func TestLeaderOfAnEarlierReleaseIsOfferedEachSuccessorInTurn(t *testing.T) {
+	w := newPlanWorld(t, metadata.RecoverWaitAll, 1, 2, 3)
+	w.duties.NoteDrained(w.brokerEpoch(1), true)
+	require.EqualValues(t, 2, w.reconcile()[0].To)
+	w.after(TransferTimeout)
+	require.EqualValues(t, 3, w.reconcile()[0].To)
+}
+
+func TestQuorumLeaderThatReportsNobodyIsReplacedOnlyForItsDisk(t *testing.T) {
+	timeOut := func(w *planWorld) int32 {
+		require.Len(t, w.reconcile(), 1)
+		w.after(TransferTimeout)
+		w.reconcile()
+		return w.partition().Leader
+	}
+	t.Run("drained", func(t *testing.T) {
+		w := newQuorumWorld(t, 1, 2, 3)
+		w.duties.NoteDrained(w.brokerEpoch(1), true)
+		require.EqualValues(t, 1, timeOut(w))
+	})
+	t.Run("full, without another majority", func(t *testing.T) {
+		w := newQuorumWorld(t, 1, 2, 3)
+		w.fence(3)
+		w.full(1)
+		require.EqualValues(t, 1, timeOut(w))
+	})
+	t.Run("full, with the most complete log", func(t *testing.T) {
+		w := newQuorumWorld(t, 1, 2, 3)
+		w.full(1)
+		require.Equal(t, metadata.NoNode, timeOut(w))
+		w.report(1, 0, 9)
+		w.report(2, 0, 5)
+		w.quiet(w.plan())
+		w.report(3, 0, 7)
+		require.EqualValues(t, 3, w.reported(w.plan(), KindReported).Leader)
+	})
+}
+
+func TestTransfersPrecedeOnlyCommandsThatDeposeAnAddedReplica(t *testing.T) {
+	w := newPlanWorld(t, metadata.RecoverWaitAll, 1, 2, 3)
+	w.epoch[4], w.epoch[5] = w.alive(4), w.alive(5)
+	w.reassign(1, 4, 5)
+	w.isr(1, 2, 3, 4)
+	transfers := func(target ...int32) int {
+		return len(TransfersBefore(&metadata.Reassign{Items: []metadata.Reassignment{{Partition: w.id, Target: target}}}, w.state.Image()))
+	}
+	require.Zero(t, transfers(), "an original replica leads")
+	w.transfer(AskMove(w.state.Image(), []record.PartitionID{w.id}, 4).Moves)
+	require.Equal(t, 1, transfers())
+	require.Equal(t, 1, transfers(1, 2, 5))
+	require.Zero(t, transfers(1, 2, 4), "it stays in the target")
+	require.Zero(t, transfers(1, 4, 5), "the target is the same")
 }

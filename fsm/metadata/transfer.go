@@ -24,4 +24,6 @@ type TransferTerms struct {
 	Alternatives []int32 `json:"alternatives,omitempty"`
 	// Optional means that the leader stays if it does not report in time.
 	Optional bool `json:"optional,omitempty"`
+	// Leaving means that the leader's node may be stopped next, so the ISR must suffice without it.
+	Leaving bool `json:"leaving,omitempty"`
 }

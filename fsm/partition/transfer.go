@@ -71,7 +71,7 @@ func (l *Leader) BeginTransfer(request metadata.LeaderTransfer, brokers Brokers,
 		m := l.member(id)
 		return m != nil && l.lagTime(m, now) <= length
 	}
-	if isOptional(&request) && !slices.ContainsFunc(successorsOf(&request), mayCatchUp) {
+	if termsOf(&request).Optional && !slices.ContainsFunc(successorsOf(&request), mayCatchUp) {
 		return Effects{}
 	}
 	l.transfer.request = &request
@@ -80,16 +80,16 @@ func (l *Leader) BeginTransfer(request metadata.LeaderTransfer, brokers Brokers,
 	return l.reportReady(brokers, f)
 }
 
-func isOptional(request *metadata.LeaderTransfer) bool {
-	return request.Terms != nil && request.Terms.Optional
+func termsOf(request *metadata.LeaderTransfer) metadata.TransferTerms {
+	if request.Terms == nil {
+		return metadata.TransferTerms{}
+	}
+	return *request.Terms
 }
 
 // successorsOf returns the replicas that a request allows as the next leader, best first.
 func successorsOf(request *metadata.LeaderTransfer) []int32 {
-	if request.Terms == nil {
-		return []int32{request.To}
-	}
-	return append([]int32{request.To}, request.Terms.Alternatives...)
+	return append([]int32{request.To}, termsOf(request).Alternatives...)
 }
 
 // BeginShutdown makes the leader acknowledge only committed writes from now on, and begins or extends a pause unless that is 0. The
@@ -173,7 +173,7 @@ func (l *Leader) readyReport(brokers Brokers, f Facts) (ready metadata.LeaderTra
 	t := &l.transfer
 	allCaughtUp := l.electableLag(brokers, f) == 0
 	keepsLagging := !allCaughtUp && t.stage >= pauseOverdue && l.electsFromISR() && !l.canSpareLagging(brokers, f)
-	if t.request != nil && (allCaughtUp || keepsLagging && !isOptional(t.request)) {
+	if t.request != nil && (allCaughtUp || keepsLagging && !termsOf(t.request).Optional) {
 		ready = *t.request
 		ready.Terms = nil
 		ready.To = l.firstCaughtUp(successorsOf(t.request), brokers, f)
@@ -242,9 +242,11 @@ func (l *Leader) appendLag(brokers Brokers) int64 {
 // canSpareLagging reports whether the ISR members that have the whole log, and stay after the change, satisfy min.insync.replicas. A
 // replica that a reassignment adds may not stay.
 func (l *Leader) canSpareLagging(brokers Brokers, f Facts) bool {
+	t := &l.transfer
+	leaderLeaves := t.stopping || t.request != nil && termsOf(t.request).Leaving
 	remaining := 0
 	for _, id := range l.rec.ISR {
-		leaves := id == l.me && l.transfer.stopping || !slices.Contains(l.rec.Replicas, id)
+		leaves := id == l.me && leaderLeaves || !slices.Contains(l.rec.Replicas, id)
 		if !leaves && brokers.Broker(id).MayLead() && l.lagOf(id, f) == 0 {
 			remaining++
 		}

@@ -77,13 +77,7 @@ func changeLeadersByPlan(t *testing.T, opt harness.Options) {
 		require.True(t, slices.ContainsFunc(slices.Concat(c.Partitions("isr"), c.Partitions("quorum")), hosted), "the balance moved nothing")
 	}
 	settle()
-	for topic, w := range writers {
-		e2e.StopWriter(t, w, time.Minute)
-		v := c.Verify(topic, w.File)
-		t.Logf("%s: %+v", topic, v)
-		require.Zero(t, v.Lost, topic)
-		require.Equal(t, v.Acknowledged, v.Found, topic)
-	}
+	stopAndFindAcked(t, c, writers)
 }
 
 // moveAllTo reassigns every partition of a topic to the same nodes, and waits for that.

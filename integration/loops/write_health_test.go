@@ -101,8 +101,17 @@ func dialOnly(n *harness.Node) func(ctx context.Context, network, address string
 // TestHungDiskMovesLeadership lets the leader's next write hang. No call returns, so no latency is ever measured.
 func TestHungDiskMovesLeadership(t *testing.T) {
 	e2e.Parallel(t)
+	for _, rule := range []string{"isr", "quorum"} {
+		t.Run(rule, func(t *testing.T) {
+			t.Parallel()
+			hangLeadersDisk(t, rule)
+		})
+	}
+}
+
+func hangLeadersDisk(t *testing.T, rule string) {
 	c := e2e.Start(t, 3, harness.Options{})
-	c.CreateTopicOn("hung", [][]int32{{1, 2, 3}})
+	c.CreateTopicOn("hung", [][]int32{{1, 2, 3}}, "commit.rule="+rule)
 	c.AwaitInSync("hung")
 	ctx := e2e.Context(t, 2*time.Minute)
 	w := c.StartWriter("hung", "a", 20)

@@ -219,6 +219,9 @@ func (o *operator) drain() {
 	}
 	n.drained = true
 	o.await(func() bool { return o.leader() != nil && o.leader() != n })
+	if p := o.w.partitionState(); p.Rule == metadata.RuleISR && len(p.ISR) <= int(p.MinISR) && len(p.ISR) < len(p.Replicas) {
+		o.fail("L3: the drained node cannot be stopped without refusing writes")
+	}
 	n.drained = false
 }
 
