@@ -30,7 +30,8 @@ const (
 	recordBytes    = 1000
 
 	fullRate  = 1000 // of franz-go under each rule
-	lightRate = 200  // of the other clients, and in events that mostly wait: all share the cores with the nodes
+	lightRate = 200  // of franz-go in events that mostly wait, which share the cores
+	relayRate = 50   // of the other clients, which send nearly a request per record
 	probeRate = 20   // of the uninvolved topic, the offset commits and the transactions
 )
 
@@ -78,7 +79,7 @@ func (r *pauseRun) planTopics() (topics []pauseTopic) {
 		for _, relay := range r.opt.Relays {
 			t.Client = relay.Client
 			t.name = string(rule) + "-" + relay.Client
-			t.rate = lightRate
+			t.rate = relayRate
 			t.connect = relay.connect
 			topics = append(topics, t)
 		}
