@@ -60,7 +60,8 @@ func (l *Leader) mayAcknowledge(acks Acks, last int64, brokers Brokers, f Facts,
 // enoughReplicas reports whether a write is acknowledged once the replicas for which counts returns true hold it.
 func (l *Leader) enoughReplicas(acks Acks, counts func(id int32) bool) bool {
 	if l.needsCommit(acks) {
-		if l.underMinISR() {
+		// During a change from quorum to isr, an election still resets the ISR to its leader. A write quorum then refills it at once.
+		if l.underMinISR() && l.electsFromISR() {
 			return false
 		}
 		if l.rec.Rule != metadata.RuleISR && !l.isWriteQuorum(counts) {
