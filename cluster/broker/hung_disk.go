@@ -17,7 +17,7 @@ const (
 
 // releaseClientsOfHungDisk closes all connections whenever this node has lost leaderships while a disk call hangs, until ctx ends. A
 // request that hangs in an append cannot be completed, and its client would not look for the new leader before its own timeout. A closed
-// connection means an unknown outcome, which is the truth.
+// connection means an unknown outcome, which is the truth. The replicas step down first, so that a client that reconnects is redirected.
 func (b *Broker) releaseClientsOfHungDisk(ctx context.Context) {
 	before := b.controller.Image()
 	for loop.Sleep(ctx, hungDiskPollInterval) {
@@ -26,6 +26,7 @@ func (b *Broker) releaseClientsOfHungDisk(ctx context.Context) {
 			continue // a drain may move leadership before the call counts as hung
 		}
 		if longest >= hungCall && lostLeadership(before, image, b.cfg.Node.ID) {
+			b.replicas.StepDownFor(image)
 			closed := b.server.Drop(func(*transport.ConnInfo) bool { return true })
 			b.log.Warn("the disk hangs and other nodes have taken over: closed all connections, so that clients move", "connections", closed)
 		}

@@ -57,7 +57,9 @@ func (m *Manager) append(ctx context.Context, b *appendRequest, now time.Time) {
 // the channel closes.
 func (p *Partition) Append(b *appendRequest, now time.Time) (paused <-chan struct{}) {
 	acks, raised := p.effectiveAcks(b)
-	p.writeMu.Lock()
+	if !p.lockToAppend(b) {
+		return nil
+	}
 	defer p.writeMu.Unlock()
 	leader, epoch, paused := p.admit(b, acks, now)
 	if leader == nil {
@@ -98,6 +100,27 @@ func (p *Partition) Append(b *appendRequest, now time.Time) (paused <-chan struc
 	}
 	p.appended(b, info, acks, now)
 	return nil
+}
+
+// lockToAppend takes writeMu, or rejects b and returns false. Only a leader waits for the lock, because its holder may hang in a write.
+func (p *Partition) lockToAppend(b *appendRequest) (locked bool) {
+	if p.writeMu.TryLock() {
+		return true
+	}
+	p.mu.Lock()
+	_, err := p.leads(b.epoch)
+	rec := p.node.record(p.id)
+	takingOffice := rec != nil && rec.Leader == p.me && rec.LeaderEpoch > p.deposedEpoch // the holder may be View
+	rejected := err != nil && !takingOffice
+	if rejected {
+		p.reject(b, err)
+	}
+	p.mu.Unlock()
+	if rejected {
+		return false
+	}
+	p.writeMu.Lock()
+	return true
 }
 
 // admit returns the leader state in which b may be appended, and its epoch. Without one b was rejected, or has to wait until paused is

@@ -3,6 +3,9 @@ package replica
 import (
 	"sync/atomic"
 	"time"
+
+	"cordwood/fsm/metadata"
+	"cordwood/fsm/partition"
 )
 
 // diskCalls tracks the appends and flushes in progress, so that a disk that hangs is noticed although no call returns. All partitions
@@ -41,4 +44,25 @@ func (m *Manager) LongestDiskCall() (longest time.Duration) {
 		}
 	}
 	return longest
+}
+
+// StepDownFor ends the leaderships that a newer image gives to other nodes, without any I/O. Apply would do that, but it waits for a
+// disk call that hangs, and with it every partition that it has not reached yet. Their clients must learn of the new leaders.
+func (m *Manager) StepDownFor(image *metadata.Image) {
+	for _, p := range m.unsorted() {
+		if rec := image.Partition(p.id); rec != nil && rec.Leader != p.me {
+			p.stepDownBelow(rec.LeaderEpoch)
+		}
+	}
+}
+
+// stepDownBelow ends this replica's leadership if its epoch is older than the given one.
+func (p *Partition) stepDownBelow(epoch int32) {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	p.deposedEpoch = epoch - 1
+	if p.leader != nil && p.leader.Epoch() < epoch {
+		p.stepDown(partition.RoleIdle)
+		p.leadershipLost()
+	}
 }

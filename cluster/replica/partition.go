@@ -118,6 +118,7 @@ type Partition struct {
 	rec                *metadata.Partition // latest applied partition record; nil before the first
 	role               partition.Role
 	leader             *partition.Leader // not nil exactly while this replica leads
+	deposedEpoch       int32             // the last leader epoch that Manager.StepDownFor has ended
 	waits              partition.Waits[*ack]
 	notified           notifiedLeadership
 	internalPending    int                 // coordinator appends awaiting their callback; at most maxInternalAppends
@@ -162,7 +163,7 @@ type fetchState struct {
 
 func newPartition(n node, id record.PartitionID, topic string, me int32, be int64, log *logstore.Log, opt partition.Options,
 	l *slog.Logger) *Partition {
-	return &Partition{id: id, topic: topic, node: n, me: me, be: be, log: log, opt: opt, role: partition.RoleIdle,
+	return &Partition{id: id, topic: topic, node: n, me: me, be: be, log: log, opt: opt, role: partition.RoleIdle, deposedEpoch: record.NoEpoch,
 		notified: notifiedLeadership{epoch: record.NoEpoch}, slog: l}
 }
 
