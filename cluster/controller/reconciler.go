@@ -32,7 +32,7 @@ type reconciler struct {
 func newReconciler(term *term) *reconciler {
 	configured := &term.c.opt
 	opt := control.Options{
-		Unclean: configured.Unclean, PreferredInterval: configured.PreferredInterval, HandoverPause: configured.SessionTimeout / 4,
+		Unclean: configured.Unclean, PreferredInterval: configured.PreferredInterval,
 		InternalRule: configured.InternalRule, FailoverTimeout: configured.FailoverTimeout, SessionTimeout: configured.SessionTimeout,
 	}
 	return &reconciler{

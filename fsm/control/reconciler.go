@@ -16,7 +16,7 @@ const slowAfter = 2 * time.Second
 type Options struct {
 	Unclean           func(*metadata.Topic) bool // unclean.leader.election.enable of a topic
 	PreferredInterval time.Duration              // between rounds of preferred leader elections
-	HandoverPause     time.Duration              // how long a leader may pause its appends for the transferee
+	HandoverPause     time.Duration              // how long a leader may pause its appends for a successor; 0: by SessionTimeout
 	FailoverTimeout   time.Duration              // how long an election waits for reports that could replace an unfit winner
 	InternalRule      metadata.CommitRule        // of internal topics with three replicas
 	SessionTimeout    time.Duration              // how long a transfer may wait for its leader's next heartbeat
@@ -74,6 +74,9 @@ type pendingElection struct {
 
 // NewReconciler returns the reconciler for a new controller term.
 func NewReconciler(opt Options, now time.Time) *Reconciler {
+	if opt.HandoverPause == 0 {
+		opt.HandoverPause = max(opt.SessionTimeout/4, minTransferPause)
+	}
 	return &Reconciler{
 		opt: opt, all: true, lastRebalance: now,
 		moved: map[record.PartitionID]struct{}{}, changing: map[record.PartitionID]struct{}{},

@@ -12,6 +12,9 @@ import (
 // TransferTimeout is the least time that a leader has to report a successor, from the heartbeat response that requests the transfer.
 const TransferTimeout = 1500 * time.Millisecond
 
+// minTransferPause spans several of a leader's ticks, which take its pause from one stage to the next.
+const minTransferPause = time.Second
+
 // MaxTransfers is how many leadership transfers should be requested at a time. One heartbeat response can carry them.
 const MaxTransfers = maxHeartbeatItems
 

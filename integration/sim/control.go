@@ -44,7 +44,7 @@ func (w *World) newTerm() {
 	session := sessionTimeout
 	if w.Profile.timed != nil {
 		session = w.timeouts.session
-		opt.HandoverPause = w.timeouts.transferPause()
+		opt.HandoverPause = 0
 		opt.FailoverTimeout = w.timeouts.lagMax
 		opt.SessionTimeout = session
 	}

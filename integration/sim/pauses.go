@@ -66,7 +66,7 @@ func (r *timedRun) runOperations() {
 	if w.chance(60) {
 		o.slow = r.node(pick[int32](w.rng, 2, 2, 3))
 		delay := pick[time.Duration](w.rng, 75, 175, 500) * time.Millisecond
-		o.slow.fetchDelay = min(delay, w.timeouts.lagMax/45) // a slower one could not rejoin the ISR under load
+		o.slow.fetchDelay = min(delay, w.timeouts.lagMax/45).Truncate(w.timeouts.step()) // a slower one could not rejoin the ISR under load
 		w.note("node %d is slow: %v each way", o.slow.id, o.slow.fetchDelay)
 		w.count("operation beside a slow follower")
 	}
@@ -80,11 +80,11 @@ func (r *timedRun) runOperations() {
 func (o *operator) perform(op plannedOperation) {
 	w := o.w
 	o.operation = "start"
+	o.runFor(o.roundTrips(4) + time.Duration(w.rng.IntN(500))*time.Millisecond)
 	for began := w.now; !o.settled(); {
 		o.advance()
 		o.checkEnds(began)
 	}
-	o.runFor(o.roundTrips(4) + time.Duration(w.rng.IntN(500))*time.Millisecond)
 	o.operation, o.mayLose = op.name, false
 	o.producer.restart(w.now)
 	w.note("operation: %s", op.name)
@@ -115,9 +115,9 @@ func (o *operator) settled() bool {
 	return p.Leader != metadata.NoNode && p.Change() == metadata.NoChange && len(p.ISR) == len(p.Replicas) && o.w.countUntrusted(p) == 0
 }
 
-// catchesUp reports whether a node confirms the last record well within a transfer's pause.
+// catchesUp reports whether a node confirms the last record well within the shortest pause of a transfer.
 func (o *operator) catchesUp(id int32) bool {
-	return 4*o.node(id).fetchDelay+6*o.w.timeouts.step() <= min(o.w.timeouts.transferPause(), time.Second)*4/5
+	return 4*o.node(id).fetchDelay+6*o.w.timeouts.step() <= 800*time.Millisecond
 }
 
 // pauseBound is the longest wait that a planned operation may cause. A pause ends with a tick, and a replica that joins may trail by a
@@ -127,7 +127,7 @@ func (o *operator) pauseBound() time.Duration {
 	if o.slow == nil {
 		return 2*tickInterval + o.roundTrips(5)
 	}
-	return max(t.transferPause(), t.lagMax/5, time.Second) + 2*tickInterval + o.roundTrips(5)
+	return max(t.transferPause(), t.lagMax/5) + 2*tickInterval + o.roundTrips(5)
 }
 
 // checkWrites checks L2, L3 and L4.
@@ -217,9 +217,13 @@ func (o *operator) drain() {
 	if !o.canTransferTo(o.followers()...) {
 		return
 	}
+	p := o.w.partitionState()
+	mayReturnFirst := n.id != p.Replicas[0] // that transfer need not spare the leader
 	n.drained = true
 	o.await(func() bool { return o.leader() != nil && o.leader() != n })
-	if p := o.w.partitionState(); p.Rule == metadata.RuleISR && len(p.ISR) <= int(p.MinISR) && len(p.ISR) < len(p.Replicas) {
+	p = o.w.partitionState()
+	stillNeeded := p.Rule == metadata.RuleISR && len(p.ISR) <= int(p.MinISR) && len(p.ISR) < len(p.Replicas)
+	if stillNeeded && !mayReturnFirst {
 		o.fail("L3: the drained node cannot be stopped without refusing writes")
 	}
 	n.drained = false

@@ -50,7 +50,7 @@ func (t timeouts) String() string {
 func (t timeouts) step() time.Duration { return min(25*time.Millisecond, t.heartbeat/5, t.lagMax/50) }
 
 // transferPause is how long a leader pauses for a successor.
-func (t timeouts) transferPause() time.Duration { return t.session / 4 }
+func (t timeouts) transferPause() time.Duration { return max(t.session/4, time.Second) }
 
 // diskFault is a lasting fault of a node's disk.
 type diskFault string
