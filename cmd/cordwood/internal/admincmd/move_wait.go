@@ -25,6 +25,8 @@ func moveWaitsFor(p *client.Partition, progress []client.Progress) string {
 		switch {
 		case slices.Contains(p.Offline, added.ID):
 			return fmt.Sprintf("node %d, which is down", added.ID)
+		case added.LogEnd < 0:
+			return fmt.Sprintf("node %d, for which the leader reports no progress yet", added.ID)
 		case added.Paused:
 			return fmt.Sprintf("free disk space on node %d", added.ID)
 		}
