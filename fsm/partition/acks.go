@@ -96,6 +96,10 @@ func countIn(set []int32, counts func(id int32) bool) int {
 	return n
 }
 
+// stoppedFollowerLag is the lag from which a follower that is shutting down counts as stopped. If it was the controller, or a voter that
+// the majority needed, its fencing is seconds away.
+const stoppedFollowerLag = 500 * time.Millisecond
+
 // canCopy reports whether a replica can be expected to hold a batch soon after it is appended. It applies the criteria of ISR membership
 // to what the leader sees itself, because the ISR changes only through the controller, which the quorum rule does not wait for.
 func (l *Leader) canCopy(id int32, brokers Brokers, now time.Time) bool {
@@ -109,6 +113,8 @@ func (l *Leader) canCopy(id int32, brokers Brokers, now time.Time) bool {
 	quarantined := slices.ContainsFunc(l.rec.Missing, func(r metadata.Missing) bool { return r.Replica == id })
 	switch {
 	case quarantined, m.diskFull && m.off < l.lastEnd:
+		return false
+	case brokers.Broker(id).Draining && l.lagTime(m, now) > stoppedFollowerLag:
 		return false
 	case now.Sub(l.since) <= l.opt.LagMax: // too early in this epoch to call it silent or lagging
 		return true

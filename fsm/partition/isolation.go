@@ -54,7 +54,7 @@ func (l *Leader) OnRejected(brokers Brokers, f Facts, now time.Time) Effects {
 		return Effects{}
 	}
 	for i := range l.match {
-		if m := &l.match[i]; m.id != l.me && now.Sub(m.lastFetch) > l.opt.LagMax {
+		if m := &l.match[i]; m.id != l.me && l.absent(m, now) {
 			m.silent = true
 		}
 	}

@@ -109,9 +109,16 @@ func (l *Leader) desiredISR(brokers Brokers, f Facts, now time.Time) []int32 {
 	return want
 }
 
-// lagging reports whether an in-sync replica has been behind the log end for too long, or has no disk space to catch up.
+// lagging reports whether an in-sync replica has been behind the log end for too long, or has no disk space to catch up. One that stopped
+// fetching while the partition was idle does not get that time anew.
 func (l *Leader) lagging(m *progress, f Facts, now time.Time) bool {
-	return m.diskFull && l.positionOf(m.id, f) < f.EndOffset() || l.lagTime(m, now) > l.opt.LagMax
+	cannotCatchUp := m.diskFull || l.absent(m, now)
+	return cannotCatchUp && l.positionOf(m.id, f) < f.EndOffset() || l.lagTime(m, now) > l.opt.LagMax
+}
+
+// absent reports whether a follower has not fetched for LagMax of this leader epoch.
+func (l *Leader) absent(m *progress, now time.Time) bool {
+	return now.Sub(l.since) > l.opt.LagMax && now.Sub(m.lastFetch) > l.opt.LagMax
 }
 
 // lagTime returns for how long a follower has been behind the log end. It goes by lastEnd, not by the log itself: in an idle partition

@@ -313,6 +313,8 @@ func TestLaggingReplicaLeavesISROnce(t *testing.T) {
 	require.False(t, o.Ticking(o.log))
 	o.now = o.now.Add(time.Hour) // idle for long: nobody lags
 	require.Nil(t, o.Tick(o.b, o.log, o.now).Propose)
+	o.Heard(2, 12, o.now) // both have kept fetching
+	o.Heard(3, 13, o.now)
 	o.write(1)
 	require.True(t, o.Ticking(o.log))
 	o.fetch(2, 12, 2)

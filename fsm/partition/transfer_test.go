@@ -62,6 +62,34 @@ func TestIdleFollowerDoesNotLagWhileAnAppendIsInFlight(t *testing.T) {
 	l := lead(t, newMemLog(), record3(1, 2, 3))
 	l.fetch(2, 12, 0)
 	l.fetch(3, 13, 0)
+	l.Heard(2, 12, l.now.Add(2*opts.LagMax))
+	l.Heard(3, 13, l.now.Add(2*opts.LagMax))
 	l.log.append(rec{l.Epoch(), 0}) // OnAppend has not been called yet
 	require.Nil(t, l.tickAfter(2*opts.LagMax).Propose)
+}
+
+func TestFollowerThatStoppedFetchingWhileIdleLeavesISRWithTheNextWrite(t *testing.T) {
+	l := lead(t, newMemLog(), record3(1, 2, 3))
+	l.fetch(2, 12, 0)
+	l.now = l.now.Add(2 * opts.LagMax)
+	l.fetch(3, 13, 0)
+	l.write(1)
+	require.Equal(t, []metadata.BrokerEpoch{{ID: 1, Epoch: 11}, {ID: 3, Epoch: 13}}, l.tickAfter(0).Propose.ISR)
+}
+
+func TestWriteFailsOnceAFollowerThatItNeedsHasStopped(t *testing.T) {
+	l := leadBesideSlowFollower(t, record3(1, 2, 3))
+	l.b[2].Draining = true
+	var waits Waits[string]
+	waits.Push(0, Acks{Copies: 3}, "producer")
+	waits.PushInOrder(0, Acks{Copies: 3}, "coordinator")
+	failed := map[string]error{}
+	failAt := func(now time.Time) {
+		waits.FailUnacknowledgeable(l.Leader, l.b, l.log, now, func(waiter string, err error) { failed[waiter] = err })
+	}
+	failAt(l.now)
+	require.Empty(t, failed, "it may still fetch")
+	failAt(l.now.Add(time.Second))
+	require.Equal(t, map[string]error{"producer": ErrNotEnoughReplicasAppend}, failed)
+	require.Equal(t, 1, waits.Len())
 }
