@@ -35,7 +35,7 @@ func (c *Controller) ElectLeaders(
 	}
 	timeout := c.opt.ProposeTimeout
 	if !unclean {
-		timeout += c.opt.SessionTimeout // a transfer waits for the leader's next heartbeat
+		timeout += 2 * c.opt.BrokerHeartbeatInterval // a transfer waits for the leader's next heartbeat
 	}
 	ctx, cancel := context.WithTimeout(ctx, timeout)
 	defer cancel()

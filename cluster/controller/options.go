@@ -48,11 +48,12 @@ type Options struct {
 	Voters            int           // 3; further nodes stay non-voters
 	VoterReplaceAfter time.Duration // 10 m
 
-	SessionTimeout    time.Duration // of a broker; 4 s
-	PreferredInterval time.Duration // minimum time between preferred leader elections; 5 s
-	FailoverTimeout   time.Duration // how long an election waits for reports that could replace an unfit winner; 10 s
-	StallLimit        time.Duration // a longer store write, leadership transfer or apply without progress is fatal; 10 s
-	ProposeTimeout    time.Duration // maximum duration of a proposal; 10 s
+	SessionTimeout          time.Duration // of a broker; 4 s
+	PreferredInterval       time.Duration // minimum time between preferred leader elections; 5 s
+	BrokerHeartbeatInterval time.Duration // how often brokers send heartbeats, whose responses request leadership transfers; 500 ms
+	FailoverTimeout         time.Duration // how long an election waits for reports that could replace an unfit winner; 10 s
+	StallLimit              time.Duration // a longer store write, leadership transfer or apply without progress is fatal; 10 s
+	ProposeTimeout          time.Duration // maximum duration of a proposal; 10 s
 
 	// LocalWall is the node's wall clock, which the controller compares with those of the other voters. Wall is the checked clock, for
 	// the times that go into the metadata. nil: time.Now.
@@ -117,6 +118,7 @@ func (o *Options) setDefaults() {
 	def(&o.VoterReplaceAfter, 10*time.Minute)
 	def(&o.SessionTimeout, 4*time.Second)
 	def(&o.PreferredInterval, 5*time.Second)
+	def(&o.BrokerHeartbeatInterval, 500*time.Millisecond)
 	def(&o.FailoverTimeout, 10*time.Second)
 	def(&o.StallLimit, 10*time.Second)
 	def(&o.ProposeTimeout, 10*time.Second)

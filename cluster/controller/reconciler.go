@@ -33,7 +33,8 @@ func newReconciler(term *term) *reconciler {
 	configured := &term.c.opt
 	opt := control.Options{
 		Unclean: configured.Unclean, PreferredInterval: configured.PreferredInterval,
-		InternalRule: configured.InternalRule, FailoverTimeout: configured.FailoverTimeout, SessionTimeout: configured.SessionTimeout,
+		InternalRule: configured.InternalRule, FailoverTimeout: configured.FailoverTimeout,
+		SessionTimeout: configured.SessionTimeout, HeartbeatInterval: configured.BrokerHeartbeatInterval,
 	}
 	return &reconciler{
 		term: term, changed: loop.NewWaker(), reported: loop.NewWaker(),

@@ -46,16 +46,16 @@ func (k *reconciler) transfer(ctx context.Context, starts []control.Start, propo
 }
 
 // splitDue separates the starts whose transfers are due from the others, which it returns with their transfers.
-func splitDue(starts []control.Start, all []*control.Transfer, now time.Time) (due, waiting []control.Start, transfers []*control.Transfer) {
+func splitDue(starts []control.Start, all []*control.Transfer, now time.Time) (due, waiting []control.Start, left []*control.Transfer) {
 	for i, h := range all {
 		if h.Due(now) {
 			due = append(due, starts[i])
 			continue
 		}
 		waiting = append(waiting, starts[i])
-		transfers = append(transfers, h)
+		left = append(left, h)
 	}
-	return due, waiting, transfers
+	return due, waiting, left
 }
 
 // transferBefore moves leadership away from the replicas that an operator's command is about to depose, so that they lose no
@@ -65,7 +65,7 @@ func (t *term) transferBefore(ctx context.Context, cmd metadata.Command) {
 	if len(starts) == 0 {
 		return
 	}
-	timeout := t.c.opt.ProposeTimeout + t.c.opt.SessionTimeout
+	timeout := t.c.opt.ProposeTimeout + 2*t.c.opt.BrokerHeartbeatInterval
 	if deadline, bounded := ctx.Deadline(); bounded {
 		timeout = min(timeout, time.Until(deadline)/2)
 	}

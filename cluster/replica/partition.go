@@ -163,8 +163,8 @@ type fetchState struct {
 
 func newPartition(n node, id record.PartitionID, topic string, me int32, be int64, log *logstore.Log, opt partition.Options,
 	l *slog.Logger) *Partition {
-	return &Partition{id: id, topic: topic, node: n, me: me, be: be, log: log, opt: opt, role: partition.RoleIdle, deposedEpoch: record.NoEpoch,
-		notified: notifiedLeadership{epoch: record.NoEpoch}, slog: l}
+	return &Partition{id: id, topic: topic, node: n, me: me, be: be, log: log, opt: opt, role: partition.RoleIdle,
+		deposedEpoch: record.NoEpoch, notified: notifiedLeadership{epoch: record.NoEpoch}, slog: l}
 }
 
 // logger returns a logger that names the partition. It is not kept, because it would add to the memory of every idle partition.

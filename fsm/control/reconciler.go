@@ -19,7 +19,8 @@ type Options struct {
 	HandoverPause     time.Duration              // how long a leader may pause its appends for a successor; 0: by SessionTimeout
 	FailoverTimeout   time.Duration              // how long an election waits for reports that could replace an unfit winner
 	InternalRule      metadata.CommitRule        // of internal topics with three replicas
-	SessionTimeout    time.Duration              // how long a transfer may wait for its leader's next heartbeat
+	SessionTimeout    time.Duration              // of brokers
+	HeartbeatInterval time.Duration              // of brokers; 0: a transfer's timeout includes the wait for its leader's heartbeat
 }
 
 // Reconciler plans partition changes during one controller term. It starts empty, scans all partitions once, and requests reports again.

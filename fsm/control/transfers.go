@@ -117,11 +117,14 @@ func (d *Reconciler) HandOver(starts []Start, image *metadata.Image, now time.Ti
 	return out
 }
 
-// queueRequest makes the response to the leader's next heartbeat request the transfer. That comes within a session timeout, or the
-// leader is fenced.
+// queueRequest makes the response to the leader's next heartbeat request the transfer. If two heartbeats fail to come, the leader is
+// hung or cut off, and the transfer times out without it.
 func (d *Reconciler) queueRequest(h *Transfer, now time.Time) {
 	h.sent = false
-	h.deadline = now.Add(d.opt.SessionTimeout + d.transferTimeout())
+	h.deadline = now.Add(d.transferTimeout())
+	if d.opt.HeartbeatInterval > 0 {
+		h.deadline = now.Add(2*d.opt.HeartbeatInterval + TransferTimeout)
+	}
 }
 
 // transferTimeout covers the leader's pause and the way of its report.

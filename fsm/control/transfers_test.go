@@ -98,7 +98,7 @@ func TestTransfereeThatDoesNotCatchUp(t *testing.T) {
 
 func TestTransferTimesOutOnlyAfterItsRequestWasSent(t *testing.T) {
 	w := newPlanWorld(t, metadata.RecoverWaitAll, 1, 2, 3)
-	w.duties.opt.SessionTimeout = 20 * time.Second
+	w.duties.opt.HeartbeatInterval = 10 * time.Second
 	h := w.duties.HandOver(AskMove(w.state.Image(), []record.PartitionID{w.id}, 2).Moves, w.state.Image(), w.now)[0]
 	w.after(10 * time.Second)
 	require.False(t, h.Due(w.now))

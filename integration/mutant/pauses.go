@@ -36,7 +36,7 @@ var Pauses = []Mutant{
 		{control, `h.successors = d.successors(image, p, s)`, `h.successors = nil`},
 	}},
 	{"timeoutBeforeRequest", "a transfer times out before a heartbeat has carried its request", []Edit{
-		{control, `now.Add(d.opt.SessionTimeout + d.transferTimeout())`, `now.Add(d.transferTimeout())`},
+		{control, `d.opt.HeartbeatInterval > 0`, `false`},
 	}},
 	{"cancelDeposes", "cancelling a reassignment deposes an added replica without a transfer", []Edit{
 		{control, `p == nil || !deposes(item.Target, p)`, `true`},

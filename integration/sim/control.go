@@ -47,6 +47,7 @@ func (w *World) newTerm() {
 		opt.HandoverPause = 0
 		opt.FailoverTimeout = w.timeouts.lagMax
 		opt.SessionTimeout = session
+		opt.HeartbeatInterval = w.timeouts.heartbeat
 	}
 	w.term = &term{reconciler: control.NewReconciler(opt, w.now), sessions: control.NewSessions(session),
 		requestedLeader: metadata.NoNode}
@@ -95,7 +96,8 @@ func (w *World) plan() {
 // sendRequests sends a node what the response to its heartbeat would request.
 func (w *World) sendRequests(n *node) {
 	reconciler := w.term.reconciler
-	q := reportRequest{to: n, brokerEpoch: n.brokerEpoch, reports: reconciler.Wanted(n.id), transfers: reconciler.TransfersFor(n.epoch(), w.now)}
+	q := reportRequest{to: n, brokerEpoch: n.brokerEpoch, reports: reconciler.Wanted(n.id)}
+	q.transfers = reconciler.TransfersFor(n.epoch(), w.now)
 	if len(q.reports)+len(q.transfers) > 0 {
 		w.send(&message{from: controller, kind: "question", reportRequest: &q})
 	}

@@ -32,7 +32,8 @@ func moveWaitsFor(p *client.Partition, progress []client.Progress) string {
 		}
 	}
 	if i := slices.IndexFunc(awaited, func(added client.Progress) bool { return added.Behind != 0 }); i >= 0 {
-		return fmt.Sprintf("node %d to catch up with the producers; if it stays behind, check its link, disk and replication throttles", awaited[i].ID)
+		return fmt.Sprintf("node %d to catch up with the producers; if it stays behind, check its link, disk and replication throttles",
+			awaited[i].ID)
 	}
 	lagging := slices.DeleteFunc(slices.Clone(p.Target), func(id int32) bool {
 		return !slices.Contains(p.Present(), id) || slices.Contains(p.ISR, id)
