@@ -53,6 +53,7 @@ type Reconciler struct {
 	transfers     map[record.PartitionID]*Transfer
 	moves         map[record.PartitionID]*Move
 	moveBackoff   map[record.PartitionID]moveBackoff
+	unjoined      map[record.PartitionID]bool                   // no follower has entered the ISR since the quorum election
 	formerLeaders map[record.PartitionID]metadata.ElectionStart // being replaced for a slow disk
 	restarting    map[record.PartitionID]time.Time              // deadlines of restartWait; zero until another replica can be elected
 	lastRebalance time.Time                                     // when leaderships were last moved to preferred replicas
@@ -87,8 +88,8 @@ func NewReconciler(opt Options, now time.Time) *Reconciler {
 		forced: map[record.PartitionID]int32{}, pinned: map[record.PartitionID]int32{}, choosing: map[record.PartitionID]int{},
 		flaps: map[record.PartitionID]flap{}, transfers: map[record.PartitionID]*Transfer{}, moves: map[record.PartitionID]*Move{},
 		moveBackoff: map[record.PartitionID]moveBackoff{}, restarting: map[record.PartitionID]time.Time{},
-		formerLeaders: map[record.PartitionID]metadata.ElectionStart{},
-		waiting:       map[record.PartitionID]string{}, slow: map[record.PartitionID]pendingElection{},
+		unjoined: map[record.PartitionID]bool{}, formerLeaders: map[record.PartitionID]metadata.ElectionStart{},
+		waiting: map[record.PartitionID]string{}, slow: map[record.PartitionID]pendingElection{},
 	}
 }
 
@@ -99,6 +100,7 @@ func (d *Reconciler) Note(delta metadata.Delta) (soon bool) {
 	for _, id := range delta.Partitions {
 		d.moved[id] = struct{}{}
 		p := delta.New.Partition(id)
+		d.noteJoins(id, delta.Old, p)
 		if p == nil {
 			continue
 		}

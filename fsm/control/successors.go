@@ -4,12 +4,14 @@ import (
 	"slices"
 
 	"cordwood/fsm/metadata"
+	"cordwood/logstore/record"
 )
 
 // successors returns the replicas that may succeed the leader in a transfer, best first. See the table at Transfer.
 //
-// Under the quorum rule, followers enter the ISR only when a new leader proposes them. One whose disk hangs from its election on never
-// does, so there any voter will do. A leader with a full disk still serves its followers, and they lose nothing by catching up first.
+// Under the quorum rule, followers enter the ISR only when a new leader proposes them. One whose disk fails it at its election never
+// does, so there any voter will do. But a leader that got its full disk later still serves followers that lag, and they lose nothing
+// by catching up first.
 func (d *Reconciler) successors(image *metadata.Image, p *metadata.Partition, s Start) []int32 {
 	notEligible := func(id int32) bool { return checkTransferee(p, id, image.Broker) != nil }
 	switch s.cause {
@@ -18,7 +20,8 @@ func (d *Reconciler) successors(image *metadata.Image, p *metadata.Partition, s 
 	case causeRelief, causeDisk:
 		candidates := slices.DeleteFunc(p.Voters(), d.isDemoted)
 		inSync := slices.DeleteFunc(slices.Clone(candidates), notEligible)
-		if len(inSync) > 0 || s.byISR || !d.isDiskDemoted(p.Leader) || !d.othersCanElect(image, p, p.Leader) {
+		mayNeverJoin := d.isDiskDemoted(p.Leader) || s.cause == causeDisk && d.unjoined[p.ID]
+		if len(inSync) > 0 || s.byISR || !mayNeverJoin || !d.othersCanElect(image, p, p.Leader) {
 			return inSync
 		}
 		return slices.DeleteFunc(candidates, func(id int32) bool {
@@ -26,6 +29,17 @@ func (d *Reconciler) successors(image *metadata.Image, p *metadata.Partition, s 
 		})
 	}
 	return slices.DeleteFunc([]int32{s.Target}, notEligible)
+}
+
+// noteJoins maintains Reconciler.unjoined for a partition that has changed. p is nil if it was deleted.
+func (d *Reconciler) noteJoins(id record.PartitionID, before *metadata.Image, p *metadata.Partition) {
+	if p == nil || len(p.ISR) != 1 || len(p.Replicas) == 1 || p.Rule.ElectBy() != metadata.RuleQuorum {
+		delete(d.unjoined, id)
+		return
+	}
+	if old := before.Partition(id); old != nil && old.Leader != p.Leader {
+		d.unjoined[id] = true
+	}
 }
 
 // checkTransferee returns why leadership cannot move to a replica, by the partition's commit rule.

@@ -1,6 +1,7 @@
 package mutant
 
-// Liveness is Cordwood with a fault that keeps writes waiting while a disk stays hung. The simulation's profile "liveness" finds each.
+// Liveness is Cordwood with a fault that keeps writes waiting while a disk stays hung. The simulation's profile "liveness", or a
+// scenario, finds each.
 var Liveness = []Mutant{
 	{"hungQuorumLeader", "a quorum leader whose append hangs is never replaced", []Edit{
 		{partition, `l.transfer.stage >= pauseOverdue && othersCanElect`, `othersCanElect && false`},

@@ -201,6 +201,8 @@ var rareSchedules = map[string]uint64{
 	"forkCompacted":         401383,
 	"forkCommonEndIgnored":  408472,
 	"lossIgnoresMissing":    402650,
+	"hungBeforeISR":         3977523887226120522,
+	"markerMakesSilent":     7600644709356050487,
 }
 
 // search runs random schedules in a mutant. If they do not find it in its first round, the directed tests follow.

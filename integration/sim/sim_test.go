@@ -193,6 +193,7 @@ var corpus = []struct {
 	{"disks", 7039096645142956274, "a directory that failed in a repair that was tried again stopped nobody"},
 	{"groups", 39483379650794, "a member's time to give up partitions began before it was told"},
 	{"log start", 3280371667414334132, "a power loss brought back an old producer snapshot, and the log rejected the producer's next batch"},
+	{"liveness", 571641722874867816, "a quorum leader whose disk was full at its election never took office, and was never replaced"},
 	{"pauses", 6021513593341338222, "an election during a change from quorum to isr made the new leader refuse writes"},
 	{rollbacksName, 7917025038169681545, "a safely elected leader discarded its log, because the remote end had no epoch"},
 	{rollbacksName, 6457, "a quarantined replica reported an offset above where the logs part"},
