@@ -30,10 +30,10 @@ var reasons = []reason{}
 
 func hasRegressed(wait, baseline time.Duration) bool {
 	switch {
+	case wait == scenarios.Never: // whatever the baseline did: a wait without an end cannot be shown to be shorter
+		return true
 	case baseline == scenarios.Never:
 		return false
-	case wait == scenarios.Never:
-		return true
 	}
 	return wait >= regressionFactor*baseline && wait >= baseline+regressionMargin
 }

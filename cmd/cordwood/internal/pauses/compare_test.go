@@ -26,7 +26,7 @@ func TestRegressionIsTwiceAsLongAndASecondLonger(t *testing.T) {
 	}{
 		{1099 * ms, 100 * ms, false}, {1100 * ms, 100 * ms, true},
 		{5999 * ms, 3000 * ms, false}, {6000 * ms, 3000 * ms, true},
-		{never, 50 * time.Second, true}, {never, never, false}, {time.Second, never, false}, {0, 0, false},
+		{never, 50 * time.Second, true}, {never, never, true}, {time.Second, never, false}, {0, 0, false},
 	} {
 		require.Equal(t, tt.regressed, hasRegressed(tt.wait, tt.baseline), "%v after %v", tt.wait, tt.baseline)
 	}
