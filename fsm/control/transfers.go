@@ -25,7 +25,8 @@ const reliefAttempts = 3
 // Transfer is the one procedure by which the controller replaces a live leader, whatever the cause and the commit rule:
 //
 //  1. HandOver lists the replicas that may succeed the leader.
-//  2. The response to the leader's next heartbeat requests the transfer (TransfersFor). Only now does its timeout begin.
+//  2. The response to the leader's next heartbeat requests the transfer (TransfersFor). Only now does its timeout begin, unless two
+//     heartbeats have failed to come.
 //  3. The leader pauses appends, and reports the first successor that has its whole log (Ready). fsm/partition/transfer.go explains why
 //     that loses no acknowledged record.
 //  4. Begin elects that successor. Under the quorum rule it begins an election that prefers it (Move).
@@ -213,8 +214,8 @@ func (d *Reconciler) pruneTransfers(image *metadata.Image, now time.Time) {
 	maps.DeleteFunc(d.transfers, func(_ record.PartitionID, h *Transfer) bool { return !d.updateTransfer(h, image, now) })
 }
 
-// updateTransfer brings a transfer up to date with the metadata and the time, and reports whether it goes on.
-func (d *Reconciler) updateTransfer(h *Transfer, image *metadata.Image, now time.Time) (goesOn bool) {
+// updateTransfer brings a transfer up to date with the metadata and the time, and reports whether it continues.
+func (d *Reconciler) updateTransfer(h *Transfer, image *metadata.Image, now time.Time) (continues bool) {
 	p := image.Partition(h.start.Partition)
 	if p == nil || p.LeaderEpoch != h.start.LeaderEpoch {
 		h.obsolete = true
@@ -251,9 +252,9 @@ func (d *Reconciler) updateSuccessors(h *Transfer, image *metadata.Image, p *met
 	return true
 }
 
-// timeOut applies the last column of the table at Transfer to an automatic transfer, and reports whether it goes on. planTransfers then
+// timeOut applies the last column of the table at Transfer to an automatic transfer, and reports whether it continues. planTransfers then
 // begins its election, unless it has a new deadline.
-func (d *Reconciler) timeOut(h *Transfer, image *metadata.Image, p *metadata.Partition, now time.Time) (goesOn bool) {
+func (d *Reconciler) timeOut(h *Transfer, image *metadata.Image, p *metadata.Partition, now time.Time) (continues bool) {
 	s := h.start
 	switch {
 	case s.cause == causeShutdown || !s.isOptional() && !d.isDemoted(p.Leader):

@@ -110,7 +110,7 @@ func (l *Leader) desiredISR(brokers Brokers, f Facts, now time.Time) []int32 {
 }
 
 // lagging reports whether an in-sync replica has been behind the log end for too long, or has no disk space to catch up. One that stopped
-// fetching while the partition was idle does not get that time anew.
+// fetching while the partition was idle gets no second LagMax.
 func (l *Leader) lagging(m *progress, f Facts, now time.Time) bool {
 	cannotCatchUp := m.diskFull || l.absent(m, now)
 	return cannotCatchUp && l.positionOf(m.id, f) < f.EndOffset() || l.lagTime(m, now) > l.opt.LagMax

@@ -64,7 +64,7 @@ func TestSlowFollowerIsNotChosenAndStaysInSync(t *testing.T) {
 				p := e2e.AwaitPartitions(t, c.Node(3), rule, e2e.LongWait, "a successor", func(p client.Partition) bool { return p.Leader > 1 })[0]
 				require.EqualValues(t, 3, p.Leader, rule)
 				if rule == "isr" {
-					require.GreaterOrEqual(t, len(p.ISR), 2, "the successor would refuse writes")
+					require.Subset(t, p.ISR, []int32{2, 3}, "without node 1 the successor would refuse writes")
 				}
 			}
 			require.NoError(t, c.Admin().DelayNode(t.Context(), 2, 0))
