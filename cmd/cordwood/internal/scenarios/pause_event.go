@@ -44,6 +44,7 @@ type Event struct {
 	slowFollower bool
 	diskRules    bool // it needs dev_mode
 	moves        bool // the topic of each rule has one large partition
+	freezes      bool // it holds the transactional clients, of which it has two
 	// cause returns when the cluster has reacted. It leaves a fault in place.
 	cause func(*pauseRun, context.Context) error
 }
@@ -61,7 +62,7 @@ func Events() (all []Event) {
 		{Name: "rule", Planned: true, cause: (*pauseRun).changeRule},
 		{Name: "durability", Planned: true, cause: (*pauseRun).changeDurability},
 		{Name: "kill", OnKafka: true, allClients: true, cause: (*pauseRun).kill},
-		{Name: "hung-process", Waits: true, cause: (*pauseRun).hangProcess},
+		{Name: "hung-process", Waits: true, freezes: true, cause: (*pauseRun).hangProcess},
 		{Name: "hung-disk", Waits: true, diskRules: true, cause: (*pauseRun).hangDisk},
 	} {
 		slow := e
@@ -188,7 +189,7 @@ func (r *pauseRun) kill(ctx context.Context) error {
 }
 
 func (r *pauseRun) hangProcess(ctx context.Context) error {
-	if err := r.cordwood.Node(int(r.target)).Pause(); err != nil {
+	if err := whileHeld(ctx, r.holds, r.cordwood.Node(int(r.target)).Pause); err != nil {
 		return err
 	}
 	return r.awaitReplaced(ctx, r.topicNames())

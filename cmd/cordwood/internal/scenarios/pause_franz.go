@@ -7,6 +7,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
 // franzPair is a producer and a consumer. Each has a client of its own, because they would otherwise refresh each other's metadata.
@@ -51,25 +52,32 @@ func (p *franzPair) Close() {
 	p.consumer.Close()
 }
 
-// connectTransactions returns a client that acknowledges a record when its transaction has committed.
-func (r *pauseRun) connectTransactions(seeds []string, topic string, seen *consumption) (produceClient, error) {
-	pair, err := r.newFranzPair(seeds, topic, seen,
-		[]kgo.Opt{kgo.TransactionalID(r.transactionalID)}, []kgo.Opt{kgo.FetchIsolationLevel(kgo.ReadCommitted())})
+// connectTransactions returns a client that acknowledges a record when its transaction has committed. An event can hold it before a request.
+func (r *pauseRun) connectTransactions(seeds []string, topic string, seen *consumption, heldBefore kmsg.Key) (produceClient, error) {
+	id := r.transactionalIDs[len(r.holds)]
+	pair, err := r.newFranzPair(seeds, topic, seen, []kgo.Opt{kgo.TransactionalID(id)}, []kgo.Opt{kgo.FetchIsolationLevel(kgo.ReadCommitted())})
 	if err != nil {
 		return nil, err
 	}
-	return startCommitter(pair.transact, pair.Close, seen), nil
+	hold := newTransactionHold(heldBefore)
+	r.holds = append(r.holds, hold)
+	transact := func(ctx context.Context, records []*kgo.Record) error { return pair.transact(ctx, records, hold) }
+	return startCommitter(transact, pair.Close, seen), nil
 }
 
-func (p *franzPair) transact(ctx context.Context, records []*kgo.Record) error {
+func (p *franzPair) transact(ctx context.Context, records []*kgo.Record, hold *transactionHold) error {
 	if err := p.BeginTransaction(); err != nil {
 		return err
 	}
+	hold.pass(ctx, kmsg.Produce)
 	err := p.ProduceSync(ctx, records...).FirstErr()
 	if err == nil {
+		hold.pass(ctx, kmsg.EndTxn)
 		err = p.EndTransaction(ctx, kgo.TryCommit)
 	}
 	if err != nil {
+		// As docs/start/clients.md advises. franz-go would keep a frozen coordinator until its next periodic refresh, whatever the cluster does.
+		p.ForceMetadataRefresh()
 		return errors.Join(err, p.EndTransaction(ctx, kgo.TryAbort))
 	}
 	return nil

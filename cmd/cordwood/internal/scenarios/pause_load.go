@@ -3,12 +3,12 @@ package scenarios
 import (
 	"context"
 	"fmt"
-	"slices"
 	"strconv"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
+	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/fsm/metadata"
 	"cordwood/transport/client"
@@ -88,9 +88,21 @@ func (r *pauseRun) planTopics() (topics []pauseTopic) {
 		topics = append(topics, pauseTopic{Stream: Stream{Client: Franz, Subject: Uninvolved}, name: "uninvolved", rule: metadata.RuleISR,
 			assignment: [][]int32{r.spares}, rate: probeRate, connect: r.connectFranz})
 	}
-	// Under isr, a slow follower would delay each transaction several times over, and that would hide the event.
-	return append(topics, pauseTopic{Stream: Stream{Client: Franz, Subject: Transactions}, name: "transactions", rule: metadata.RuleQuorum,
-		assignment: r.assignment(1), rate: probeRate, connect: r.connectTransactions})
+	topics = append(topics, r.transactionsTopic(Franz, "transactions", kmsg.Produce))
+	if r.freezes {
+		topics = append(topics, r.transactionsTopic(FranzInEndTxn, "transactions-end", kmsg.EndTxn))
+	}
+	return topics
+}
+
+// transactionsTopic has the rule quorum. Under isr, a slow follower would delay each transaction several times over, and that would hide
+// the event.
+func (r *pauseRun) transactionsTopic(clientName, topic string, heldBefore kmsg.Key) pauseTopic {
+	connect := func(seeds []string, topic string, seen *consumption) (produceClient, error) {
+		return r.connectTransactions(seeds, topic, seen, heldBefore)
+	}
+	return pauseTopic{Stream: Stream{Client: clientName, Subject: Transactions}, name: topic, rule: metadata.RuleQuorum,
+		assignment: r.assignment(1), rate: probeRate, connect: connect}
 }
 
 func (r *pauseRun) topicNames() (names []string) {
@@ -158,20 +170,24 @@ func (r *pauseRun) fill(ctx context.Context) error {
 
 type coordinatorLookup func(ctx context.Context, ids ...string) kadm.FindCoordinatorResponses
 
-// findCoordinated returns a group id or a transactional id whose coordinator is the target. The first call creates the internal topic.
-func (r *pauseRun) findCoordinated(ctx context.Context, find coordinatorLookup) (string, error) {
+// findCoordinated returns at least n group ids or transactional ids whose coordinator is the target. The first call creates the internal
+// topic.
+func (r *pauseRun) findCoordinated(ctx context.Context, find coordinatorLookup, n int) ([]string, error) {
 	ids := make([]string, metadata.InternalPartitions)
 	for i := range ids {
 		ids[i] = "pauses-" + strconv.Itoa(i)
 	}
-	var found string
+	var found []string
 	err := poll(ctx, setupTimeout, func(ctx context.Context) error {
-		responses := find(ctx, ids...).Sorted()
-		at := slices.IndexFunc(responses, func(c kadm.FindCoordinatorResponse) bool { return c.Err == nil && c.NodeID == r.target })
-		if at < 0 {
-			return fmt.Errorf("node %d coordinates none of %d ids", r.target, len(ids))
+		found = nil
+		for _, c := range find(ctx, ids...).Sorted() {
+			if c.Err == nil && c.NodeID == r.target {
+				found = append(found, c.Name)
+			}
 		}
-		found = responses[at].Name
+		if len(found) < n {
+			return fmt.Errorf("node %d coordinates %d of %d ids, and the load needs %d", r.target, len(found), len(ids), n)
+		}
 		return nil
 	})
 	return found, err

@@ -24,6 +24,8 @@ const (
 	// giveUpAfter is the time from the start of an event until outstanding records count as waiting for Never. franz-go gives up on
 	// a request to a hung node after 20 s, and may send another one.
 	giveUpAfter = time.Minute
+
+	maxTransactionalClients = 2
 )
 
 // PauseOptions configure MeasurePauses.
@@ -76,12 +78,13 @@ type pauseRun struct {
 	*site
 	opt PauseOptions
 
-	topics          []pauseTopic
-	group           string
-	transactionalID string
-	origin          time.Time
-	streams         []*stream
-	franzClients    []*kgo.Client // of the topics
+	topics           []pauseTopic
+	group            string
+	transactionalIDs []string
+	holds            []*transactionHold // of the transactional clients, in the order of their ids
+	origin           time.Time
+	streams          []*stream
+	franzClients     []*kgo.Client // of the topics
 }
 
 func (r *pauseRun) now() time.Duration { return time.Since(r.origin) }
@@ -95,11 +98,12 @@ func (r *pauseRun) prepareCluster(ctx context.Context) (err error) {
 		return err
 	}
 	admin := kadm.NewClient(r.admin.Client)
-	r.group, err = r.findCoordinated(ctx, admin.FindGroupCoordinators)
+	groups, err := r.findCoordinated(ctx, admin.FindGroupCoordinators, 1)
 	if err != nil {
 		return err
 	}
-	r.transactionalID, err = r.findCoordinated(ctx, admin.FindTxnCoordinators)
+	r.group = groups[0]
+	r.transactionalIDs, err = r.findCoordinated(ctx, admin.FindTxnCoordinators, maxTransactionalClients)
 	if err != nil {
 		return err
 	}
