@@ -452,7 +452,7 @@ bench-scale: build ## measure with 10,000 and 100,000 partitions of three replic
 delay_fsync = strace -f --seccomp-bpf -o /dev/null -e trace=fsync,fdatasync -e inject=fsync,fdatasync:delay_exit=$(FSYNC_DELAY)
 
 .PHONY: peers
-peers: build ## run the same load on Apache Kafka and on Cordwood (PEERS=-short, -overview, -latency, -transactions, -fixed-rate, -distance, -highest-rate, -share-groups, -tiering, -full-segments, -compaction, -durability, -volumes or -disk; FSYNC_DELAY=2ms; needs Java and Maven)
+peers: build ## run the same load on Apache Kafka and on Cordwood (PEERS=-short, -overview, -latency, -transactions, -fixed-rate, -distance, -highest-rate, -share-groups, -tiering, -full-segments, -compaction, -durability, -volumes, -one-producer or -disk; FSYNC_DELAY=2ms; needs Java and Maven)
 	go run $(if $(FSYNC_DELAY),-exec "$(delay_fsync)") ./integration/peers $(PEERS)
 
 .PHONY: startup

@@ -23,6 +23,7 @@ const (
 
 	connectionsRow = "connections"
 	uploadsRow     = "uploads"
+	unlimitedRow   = "compaction-unlimited"
 )
 
 // volumesBench measures how much background work delays a live topic.
@@ -83,10 +84,13 @@ func (b *volumesBench) allRows() (rows []targetRow) {
 	add(b.shutdown, targetRow{name: "shutdown", unit: "s", atMost: true, toKafka: 1, toBaseline: 1, baseline: "limit",
 		title: fmt.Sprintf("SIGTERM to exit, %s written logs", thousands(b.scaled(3000)))})
 	add(b.compacting, beside("compaction", "beside compaction", 1))
+	add(b.compacting, beside(unlimitedRow, "beside compaction without a rate limit", 0))
 	add(b.scrubbing, beside("scrub", "beside a scrub", 0))
 	add(b.uploading, beside(uploadsRow, "beside tier uploads", 0))
 	add(b.limitedConnections, targetRow{name: connectionsRow, unit: "MB/s", toBaseline: 3, baseline: "one connection",
 		title: "8 partitions of one leader, over connections of 10 MB/s"})
+	add(b.walBypass, targetRow{name: "wal-bypass", unit: "s", atMost: true, toBaseline: 1, baseline: "the stall",
+		title: fmt.Sprintf("flushes bypass the write-ahead log after a stall of %s", bypassStall)})
 	return rows
 }
 
@@ -106,6 +110,8 @@ func (b *volumesBench) onClusterFor(ctx context.Context, who subject, row string
 		b.link = delay.NewProxy()
 		b.proxy = b.link
 		defer func() { err = errors.Join(err, b.link.Close()) }()
+	case unlimitedRow:
+		b.cordwoodSettings = "storage: { compaction_interval: 100ms, compaction_rate: 0 }"
 	case uploadsRow:
 		store, absErr := filepath.Abs(filepath.Join(b.dir, "store"))
 		if err := errors.Join(absErr, os.Mkdir(store, 0o700)); err != nil {
@@ -141,7 +147,7 @@ func flushVolumes(ctx context.Context, c cluster) error {
 
 // during returns the latencies of a live topic while work runs.
 func (b *volumesBench) during(
-	ctx context.Context, t targetTrial, live *stream, work func(context.Context) error,
+	ctx context.Context, live *stream, rate int, work func(context.Context) error,
 ) (latencies []time.Duration, err error) {
 	working, cancel := context.WithTimeout(ctx, workTimeout)
 	defer cancel()
@@ -151,7 +157,7 @@ func (b *volumesBench) during(
 		defer live.ended.Store(true)
 		worked <- work(working)
 	}()
-	latencies, err = live.run(ctx, liveScenario.rate, workTimeout)
+	latencies, err = live.run(ctx, rate, workTimeout)
 	cancel()
 	return latencies, errors.Join(err, <-worked, live.verify(ctx))
 }
@@ -169,7 +175,7 @@ func (b *volumesBench) compareDuring(ctx context.Context, t targetTrial, work fu
 	}
 	var latencies []time.Duration
 	err = b.profile(ctx, t, b.fixedRate.duration, func() (err error) {
-		latencies, err = b.during(ctx, t, live, work)
+		latencies, err = b.during(ctx, live, liveScenario.rate, work)
 		return err
 	})
 	return []figures{{value: quantileMillis(latencies, 0.99), baseline: before, note: describeLatencies(latencies)}}, err

@@ -52,7 +52,7 @@ func (b *volumesBench) catchUp(ctx context.Context, t targetTrial) ([]figures, e
 		return nil, err
 	}
 	var mbs float64
-	latencies, err := b.during(ctx, t, live, func(ctx context.Context) error {
+	latencies, err := b.during(ctx, live, liveScenario.rate, func(ctx context.Context) error {
 		return parallel(2, func(i int) (err error) {
 			if i == 0 {
 				return t.system.Revive(ctx, thirdNode)
@@ -129,7 +129,7 @@ func (b *volumesBench) stalls(ctx context.Context, t targetTrial) ([]figures, er
 	if _, err := b.undisturbed(ctx, t, live); err != nil {
 		return nil, err
 	}
-	latencies, err := b.during(ctx, t, live, func(context.Context) error {
+	latencies, err := b.during(ctx, live, liveScenario.rate, func(context.Context) error {
 		for range max(1, 2*b.fixedRate.duration/stallPeriod) {
 			if err := t.volumes[thirdNode-1].stall(stallLength); err != nil {
 				return err
@@ -207,7 +207,7 @@ func (b *volumesBench) shutdown(ctx context.Context, t targetTrial) ([]figures, 
 	return []figures{{value: took.Seconds(), baseline: shutdownLimitSeconds}}, t.system.Revive(ctx, thirdNode)
 }
 
-// compacting compacts a topic on all nodes at once, each with its default rate limit.
+// compacting compacts a topic on all nodes at once.
 func (b *volumesBench) compacting(ctx context.Context, t targetTrial) ([]figures, error) {
 	const dirtyRatio = "min.cleanable.dirty.ratio"
 	topic, err := b.createTopic(ctx, t.cluster, 1, 3, segmentsOf(compactedSegmentBytes),

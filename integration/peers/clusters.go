@@ -97,7 +97,7 @@ func (b *bench) mountVolumes(ctx context.Context, dir, prefix string) ([]*volume
 	for node := 1; node <= 3; node++ {
 		dataDirs = append(dataDirs, filepath.Join(dir, fmt.Sprint(prefix, node), "data"))
 	}
-	return mountVolumes(ctx, dataDirs)
+	return mountVolumes(ctx, dataDirs, b.fileSystem)
 }
 
 // warmMemory fills the page cache, unless -cold is set.

@@ -41,7 +41,8 @@ type options struct {
 
 	distance distanceOptions
 
-	failoverPartitions int // of -tiering
+	failoverPartitions int        // of -tiering
+	fileSystem         fileSystem // of -volumes
 }
 
 func main() {
@@ -69,6 +70,7 @@ func main() {
 	registerModes(flag.CommandLine)
 	opt.fixedRate.register(flag.CommandLine)
 	opt.distance.register(flag.CommandLine)
+	opt.fileSystem.register(flag.CommandLine)
 	flag.Parse()
 	opt.bytes = *mb * 1e6
 	if opt.short {

@@ -48,7 +48,9 @@ var modes = []mode{
 	{name: "durability", help: "compare disk topics with memory topics, and with Kafka's without fsync", run: durability,
 		flags: []string{"rows"}, duration: durabilityRun},
 	{name: "volumes", help: "measure a live topic beside background work, with a limited volume for each node (needs root)", run: onVolumes,
-		flags: []string{"rows", "mb"}, duration: targetRun, bytes: 1800e6},
+		flags: []string{"rows", "mb", "file-system"}, duration: targetRun, bytes: 1800e6},
+	{name: "one-producer", help: "measure one producer in short runs, in bulk and synchronously, to compare two builds", run: oneProducer,
+		flags: []string{"rows", "mb", "count"}, bytes: 700e6, defaults: map[string]string{"systems": "isr"}},
 	{name: "fixed-rate", help: "measure the fixed-rate workloads", run: fixedRate},
 	{name: "overview", help: "measure throughput, the synchronous producer, groups and failovers",
 		run: func(ctx context.Context, o options, _ plan) error { return compare(ctx, o, "latency", "load") }},
@@ -109,9 +111,11 @@ func rejectOwnedFlags(given []string) error {
 	for _, name := range given {
 		switch {
 		case name == "rows":
-			return errors.New("-rows needs -distance, -durability, -share-groups, -tiering or -volumes")
+			return errors.New("-rows needs -distance, -durability, -one-producer, -share-groups, -tiering or -volumes")
 		case name == "partitions":
 			return errors.New("-partitions needs -tiering")
+		case name == "file-system":
+			return errors.New("-file-system needs -volumes")
 		case slices.Contains(distanceFlags, name):
 			return fmt.Errorf("-%s needs -distance", name)
 		}

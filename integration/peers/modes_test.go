@@ -19,6 +19,7 @@ func optionsOf(t *testing.T, args string) (options, error) {
 	mb := flags.Int64("mb", 1000, "")
 	o.fixedRate.register(flags)
 	o.distance.register(flags)
+	o.fileSystem.register(flags)
 	require.NoError(t, flags.Parse(strings.Fields(args)))
 	o.bytes = *mb * 1e6
 	err := o.applyMode(flags)
@@ -50,11 +51,12 @@ func TestTargetModesHaveTheirOwnDefaults(t *testing.T) {
 
 func TestFlagsOfAnotherModeAreRejected(t *testing.T) {
 	for args, want := range map[string]string{
-		"-rows latency":            "-rows needs -distance, -durability, -share-groups, -tiering or -volumes",
+		"-rows latency":            "-rows needs -distance, -durability, -one-producer, -share-groups, -tiering or -volumes",
 		"-tiering -short -mb 500":  "-short and -mb exclude each other",
 		"-partitions 5":            "-partitions needs -tiering",
 		"-tiering -partitions -1":  "-partitions must not be negative",
 		"-tiering -share-groups":   "-tiering does not apply to -share-groups",
+		"-file-system xfs":         "-file-system needs -volumes",
 		"-producers 3":             "-producers needs -distance",
 		"-share-groups -svg a.svg": "-svg does not apply to -share-groups",
 		"-share-groups -mb 1":      "-share-groups needs an -mb of at least 32",

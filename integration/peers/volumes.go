@@ -3,10 +3,12 @@ package main
 import (
 	"context"
 	"errors"
+	"flag"
 	"fmt"
 	"os"
 	"os/exec"
 	"path/filepath"
+	"slices"
 	"strings"
 	"time"
 
@@ -30,6 +32,26 @@ var (
 	stalledVolume = volumeLimit{writes: 2, bytes: 4096}
 )
 
+// fileSystem is the value of -file-system.
+type fileSystem string
+
+// mkfsArgs make each file system quietly, and leave no work for the background.
+var mkfsArgs = map[fileSystem][]string{
+	"ext4": {"-q", "-E", "lazy_itable_init=0,lazy_journal_init=0"},
+	"xfs":  {"-q"},
+}
+
+func (s *fileSystem) register(flags *flag.FlagSet) {
+	*s = "ext4"
+	flags.Func("file-system", "file system of the volumes of -volumes: ext4 (the default) or xfs", func(name string) error {
+		if mkfsArgs[fileSystem(name)] == nil {
+			return errors.New("want ext4 or xfs")
+		}
+		*s = fileSystem(name)
+		return nil
+	})
+}
+
 type volume struct {
 	dir    string
 	device string         // major and minor number of the limited device
@@ -37,11 +59,11 @@ type volume struct {
 }
 
 // mountVolumes gives each data directory a new volume. The caller removes them, also after an error.
-func mountVolumes(ctx context.Context, dirs []string) (volumes []*volume, err error) {
+func mountVolumes(ctx context.Context, dirs []string, kind fileSystem) (volumes []*volume, err error) {
 	for _, dir := range dirs {
 		v := &volume{dir: dir}
 		volumes = append(volumes, v)
-		if err := v.mount(ctx); err != nil {
+		if err := v.mount(ctx, kind); err != nil {
 			return volumes, fmt.Errorf("create a volume, which needs root and %s: %w", blkioDir, err)
 		}
 	}
@@ -57,7 +79,7 @@ func removeVolumes(volumes []*volume) (err error) {
 	return err
 }
 
-func (v *volume) mount(ctx context.Context) error {
+func (v *volume) mount(ctx context.Context, kind fileSystem) error {
 	cleanup := context.WithoutCancel(ctx)
 	image, err := os.CreateTemp("/dev/shm", "cordwood-volume-")
 	if err != nil {
@@ -80,7 +102,7 @@ func (v *volume) mount(ctx context.Context) error {
 		return err
 	}
 	v.device = strings.TrimSpace(string(number))
-	if _, err := command(ctx, "mkfs.ext4", "-q", "-E", "lazy_itable_init=0,lazy_journal_init=0", upper); err != nil {
+	if _, err := command(ctx, "mkfs."+string(kind), slices.Concat(mkfsArgs[kind], []string{upper})...); err != nil {
 		return err
 	}
 	if err := os.MkdirAll(v.dir, 0o755); err != nil {
@@ -95,7 +117,7 @@ func (v *volume) mount(ctx context.Context) error {
 			return err
 		}))
 	})
-	return errors.Join(os.Remove(filepath.Join(v.dir, "lost+found")), v.limit(defaultVolume)) // Kafka takes it for a partition
+	return errors.Join(os.RemoveAll(filepath.Join(v.dir, "lost+found")), v.limit(defaultVolume)) // Kafka takes it for a partition
 }
 
 // attach returns a new loop device.

@@ -115,7 +115,8 @@ func (o *fixedRateOptions) register(f *flag.FlagSet) {
 		"rates of each fixed-rate workload: full, reduced or a number of records/s; with -highest-rate, where to begin (default full)")
 	f.StringVar(&o.systems, "systems", "kafka,isr,quorum",
 		"systems to run one at a time: kafka, and Cordwood by rule; with -share-groups and -tiering the default is "+targetSystems)
-	f.StringVar(&o.rows, "rows", "", "rows of the table of -distance, -durability, -share-groups, -tiering or -volumes (default: all)")
+	f.StringVar(&o.rows, "rows", "",
+		"rows of the table of -distance, -durability, -one-producer, -share-groups, -tiering or -volumes (default: all)")
 	f.StringVar(&o.baseline, "baseline", "", "another cordwood binary, which takes turns with -binary under each rule of -systems")
 	f.StringVar(&o.profiles, "profiles", "", "directory for CPU and allocation profiles of the Cordwood nodes in each run of -systems")
 	f.StringVar(&o.svg, "svg", "", "file to write a plot of the latencies to: by percentile, or with -distance by round-trip time")
