@@ -272,7 +272,6 @@ func (c *conn) checkDisconnect(buffered int) error {
 }
 
 // respond sends the response or passes it to the writer. It returns what the next request has to wait for.
-// Only delayed responses without Ordered allow pipelining, so a connection never holds more than one encoded response.
 func (c *conn) respond(p *pending) (barrier chan struct{}, err error) {
 	c.mute(&p.resp)
 	if p.resp.FrameDone {
@@ -285,7 +284,7 @@ func (c *conn) respond(p *pending) (barrier chan struct{}, err error) {
 		c.done(p)
 		return nil, nil
 	}
-	if p.resp.Wait == nil || p.resp.Ordered {
+	if !p.allowsPipelining() {
 		p.sent = make(chan struct{})
 		barrier = p.sent
 	}
@@ -297,6 +296,19 @@ func (c *conn) respond(p *pending) (barrier chan struct{}, err error) {
 	c.queued.Add(1)
 	c.queue <- p // the writer always drains the queue, also of a connection that has ended
 	return barrier, nil
+}
+
+// allowsPipelining reports whether the next request may be handled while this response is queued.
+//
+// A response that is ready takes memory that no budget counts, so a connection queues only one. The exception is the response to a Produce
+// request that is not large: it is as small as the state of a delayed one. If it stopped the reader, each rejected request would make the
+// next append wait for all earlier acknowledgements, and a producer could fall behind for good after a leadership has moved.
+func (p *pending) allowsPipelining() bool {
+	if p.resp.Wait != nil {
+		return !p.resp.Ordered
+	}
+	keepsConnection := p.resp.Body != nil && !p.resp.Close && !p.resp.Last
+	return p.req.Key == kmsg.Produce.Int16() && !p.large && keepsConnection
 }
 
 // write is the writer's loop. After a failure it still takes every response, to release what it holds.

@@ -104,11 +104,12 @@ func handleProduce(h *Handlers, ctx context.Context, r *transport.Request) trans
 	}}
 }
 
-// respond returns the response to a request that awaits no acknowledgement.
+// respond returns the response to a request that awaits no acknowledgement. It releases the frame, because the response may queue
+// behind one that does.
 func (p *produceOp) respond(results []partition.ProduceResult) transport.Response {
 	leaders := p.leadersToHint(results)
 	if !p.h.leadersChanging(leaders) {
-		return body(p.response(results))
+		return transport.Response{FrameDone: true, Body: p.response(results)}
 	}
 	return transport.Response{FrameDone: true, Wait: func(ctx context.Context) transport.Response {
 		p.h.awaitLeaderChanges(ctx, leaders...)

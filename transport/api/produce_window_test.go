@@ -2,6 +2,8 @@ package api_test
 
 import (
 	"context"
+	"encoding/binary"
+	"io"
 	"net"
 	"strings"
 	"sync/atomic"
@@ -9,6 +11,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/fsm/partition"
@@ -49,14 +52,20 @@ func (p stalledProduce) Wait(ctx context.Context) []partition.ProduceResult {
 	return p.PendingProduce.Wait(ctx)
 }
 
-func TestUnacknowledgedBytesHoldBackOnlyTheirOwnConnection(t *testing.T) {
+// serveStalledLogs starts a node with one partition of the topic orders.
+func serveStalledLogs(t *testing.T) (logs *stalledLogs, address string) {
 	w := apitest.New(t, 1)
-	logs := &stalledLogs{Logs: apitest.NewLogs(t, w), released: make(chan struct{})}
+	logs = &stalledLogs{Logs: apitest.NewLogs(t, w), released: make(chan struct{})}
 	deps := w.Handlers.Deps
 	deps.Replicas = logs
 	w.Handlers = api.New(deps, api.Options{})
-	address := apitest.Serve(t, w, func(o *transport.Options) { o.ReplicaLagMax = time.Hour }).Addr("external").String()
+	address = apitest.Serve(t, w, func(o *transport.Options) { o.ReplicaLagMax = time.Hour }).Addr("external").String()
 	created(t, w, "orders", 1, 1)
+	return logs, address
+}
+
+func TestUnacknowledgedBytesHoldBackOnlyTheirOwnConnection(t *testing.T) {
+	logs, address := serveStalledLogs(t)
 	request := func(acks int16) *kmsg.ProduceRequest {
 		req := produceOf(acks, "orders", map[int32][]byte{0: batch(strings.Repeat("x", 300_000))})
 		req.Version, req.TimeoutMillis = 9, int32(time.Hour.Milliseconds())
@@ -91,4 +100,52 @@ func TestUnacknowledgedBytesHoldBackOnlyTheirOwnConnection(t *testing.T) {
 	close(logs.released)
 	require.Eventually(t, func() bool { return logs.appended.Load() == requests }, time.Minute, time.Millisecond)
 	require.NoError(t, <-sent)
+}
+
+// librdkafka sends a request for each partition, and many at a time. After a leadership has moved, rejected and accepted ones alternate.
+// If each accepted one had to wait for the acknowledgement of the previous one, the backlog would never end.
+func TestRequestsThatEndAtOnceDoNotDelayLaterAppends(t *testing.T) {
+	logs, address := serveStalledLogs(t)
+	conn, err := net.Dial("tcp", address)
+	require.NoError(t, err)
+	defer func() { _ = conn.Close() }()
+
+	type outcome struct {
+		code   int16
+		offset int64
+	}
+	steps := []struct {
+		acks      int16
+		partition int32
+		records   []byte
+		want      outcome
+	}{
+		{partition.AcksAll, 0, batch("a"), outcome{0, 0}},
+		{partition.AcksAll, 7, batch("unknown"), outcome{kerr.UnknownTopicOrPartition.Code, -1}},
+		{partition.AcksAll, 0, batch("b"), outcome{0, 1}},
+		{1, 0, batch("c"), outcome{0, 2}},
+		{partition.AcksAll, 0, batch("d"), outcome{0, 3}},
+	}
+	for i, step := range steps {
+		req := produceOf(step.acks, "orders", map[int32][]byte{step.partition: step.records})
+		req.Version, req.TimeoutMillis = 7, int32(time.Hour.Milliseconds())
+		_, err := conn.Write(framed(int32(i), req))
+		require.NoError(t, err)
+	}
+	require.Eventually(t, func() bool { return logs.appended.Load() == 3 }, 10*time.Second, time.Millisecond)
+
+	close(logs.released)
+	for i, step := range steps {
+		var header struct{ Size, CorrelationID int32 }
+		require.NoError(t, binary.Read(conn, binary.BigEndian, &header))
+		require.EqualValues(t, i, header.CorrelationID)
+		body := make([]byte, header.Size-4)
+		_, err := io.ReadFull(conn, body)
+		require.NoError(t, err)
+		resp := kmsg.ProduceResponse{Version: 7}
+		require.NoError(t, resp.ReadFrom(body))
+		require.Equal(t, "orders", resp.Topics[0].Topic)
+		got := resp.Topics[0].Partitions[0]
+		require.Equal(t, step.want, outcome{got.ErrorCode, got.BaseOffset}, "request %d", i)
+	}
 }
