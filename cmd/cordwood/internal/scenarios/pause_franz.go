@@ -52,10 +52,12 @@ func (p *franzPair) Close() {
 	p.consumer.Close()
 }
 
-// connectTransactions returns a client that acknowledges a record when its transaction has committed. An event can hold it before a request.
+// connectTransactions returns a client that acknowledges a record when its transaction has committed. An event can hold it before a
+// request.
 func (r *pauseRun) connectTransactions(seeds []string, topic string, seen *consumption, heldBefore kmsg.Key) (produceClient, error) {
 	id := r.transactionalIDs[len(r.holds)]
-	pair, err := r.newFranzPair(seeds, topic, seen, []kgo.Opt{kgo.TransactionalID(id)}, []kgo.Opt{kgo.FetchIsolationLevel(kgo.ReadCommitted())})
+	pair, err := r.newFranzPair(seeds, topic, seen,
+		[]kgo.Opt{kgo.TransactionalID(id)}, []kgo.Opt{kgo.FetchIsolationLevel(kgo.ReadCommitted())})
 	if err != nil {
 		return nil, err
 	}

@@ -24,6 +24,9 @@ const (
 	// giveUpAfter is the time from the start of an event until outstanding records count as waiting for Never. franz-go gives up on
 	// a request to a hung node after 20 s, and may send another one.
 	giveUpAfter = time.Minute
+	// giveUpAfterFreeze applies to a frozen node instead, because franz-go's own timeouts can exceed a minute there: 30 s for EndTxn, 20 s
+	// if its metadata request goes to the same node, and 10 s for the abort.
+	giveUpAfterFreeze = 90 * time.Second
 
 	maxTransactionalClients = 2
 )
@@ -229,8 +232,12 @@ func (r *pauseRun) measure(ctx context.Context) (Pauses, error) {
 		return Pauses{}, err
 	}
 	window := span{from, r.now() + aftermath}
-	limit := max(giveUpAfter-pauses.Took, giveUpAfter-eventTimeout) // an event of several steps may outlast giveUpAfter
-	_ = r.awaitComplete(ctx, window.to, limit)                      // what is still outstanding waits for Never
+	patience := giveUpAfter
+	if r.freezes {
+		patience = giveUpAfterFreeze
+	}
+	limit := patience - min(pauses.Took, eventTimeout) // an event of several steps may outlast the patience
+	_ = r.awaitComplete(ctx, window.to, limit)         // what is still outstanding waits for Never
 	var observations []observation
 	for _, s := range r.streams {
 		o := s.observe(window.to)
