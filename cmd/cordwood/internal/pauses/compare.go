@@ -26,7 +26,24 @@ type reason struct {
 }
 
 // reasons lists the regressions that are accepted.
-var reasons = []reason{}
+var reasons = []reason{
+	metadataMinAge("kill", "isr", 7*time.Second),
+	metadataMinAge("kill", "quorum", 7*time.Second),
+	metadataMinAge("kill", scenarios.Transactions, 7*time.Second),
+	metadataMinAge("kill-slow", "isr", 9*time.Second),
+	metadataMinAge("kill-slow", "quorum", 9*time.Second),
+	metadataMinAge("kill-slow", scenarios.Transactions, 13*time.Second),
+}
+
+// metadataMinAge accepts the usual wait of franz-go after a kill, even if the baseline's client happened to avoid it.
+//
+// franz-go refreshes its metadata as soon as a connection breaks, which is before the election, and then not again for 5 s. It asks a
+// random node. If that is the killed one, it asks another after a back-off, and learns the new leaders within a second. No build can
+// influence that choice. upTo is what both builds need otherwise, and is below the wait that fails against such a baseline.
+func metadataMinAge(event, subject string, upTo time.Duration) reason {
+	return reason{baseline: "cordwood-daf41ee1", event: event, stream: scenarios.Stream{Client: scenarios.Franz, Subject: subject}, upTo: upTo,
+		why: "franz-go waits for its MetadataMinAge, unless its first metadata request happens to go to the killed node"}
+}
 
 func hasRegressed(wait, baseline time.Duration) bool {
 	switch {
