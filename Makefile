@@ -399,6 +399,11 @@ torture-conditional: build ## increment counters by conditional append under kil
 	for seed in 1 2 3 4 5; do bin/cordwood torture -q --conditional --faults power,powerall,kill,pause,isolate --duration 40s --period 3s \
 	  --clients 4 --rate 100 --seed $$seed $(TORTURE) || exit; done
 
+.PHONY: torture-fetchers
+torture-fetchers: build ## torture transactions under power loss while lagging replicas change their connection, with five seeds
+	for seed in 1 2 3 4 5; do bin/cordwood torture -q --transactions --small-fetches --round-trip 5ms \
+	  --faults power,powerall,kill,pause,isolate --duration 40s --seed $$seed $(TORTURE) || exit; done
+
 .PHONY: torture-librdkafka
 torture-librdkafka: ## torture with franz-go and librdkafka clients (needs a C compiler)
 	CGO_ENABLED=1 go build -tags "hashicorpmetrics librdkafka" -buildvcs=false -ldflags "$(LDFLAGS)" -o .cache/cordwood-librdkafka ./cmd/cordwood

@@ -21,6 +21,8 @@ type ProcessOptions struct {
 	Seed   uint64 // for lost datagrams and jitter
 	// SmallWAL makes the nodes reuse the files of their write-ahead logs every few seconds. Releases up to 0.5.0 lack the setting.
 	SmallWAL bool
+	// SmallFetches limits the responses to followers so much that a replica which has missed a few seconds catches up in the background.
+	SmallFetches bool
 	// Secured enables TLS and SASL for clients, and rotates the certificates and the password every few seconds.
 	Secured bool
 	// FollowerReads gives the nodes racks, and lets followers serve consumers.
@@ -63,8 +65,16 @@ func NewProcesses(opt ProcessOptions) (*Processes, error) {
 	if opt.SmallWAL {
 		o.Settings = strings.Replace(o.Settings, "storage: {", "storage: { wal_bytes: 1MiB,", 1)
 	}
+	var replication []string
+	if opt.SmallFetches {
+		replication = append(replication, "fetch_max_bytes: 1KiB")
+	}
 	if opt.FollowerReads {
-		enableFollowerReads(&o)
+		o.Rack = ownRack
+		replication = append(replication, "replica_selector: rack")
+	}
+	if len(replication) > 0 {
+		o.Settings += "\nreplication: { " + strings.Join(replication, ", ") + " }"
 	}
 	if opt.Racks > 0 {
 		o.Rack = consecutiveRacks(opt.Nodes, opt.Racks)

@@ -8,17 +8,13 @@ import (
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
 
-	"cordwood/integration/harness"
 	"cordwood/integration/torture/history"
 	"cordwood/integration/torture/nemesis"
 	"cordwood/integration/torture/workload"
 )
 
-// enableFollowerReads gives each node a rack of its own, so that racks restrict no reassignment.
-func enableFollowerReads(o *harness.Options) {
-	o.Rack = func(node int) string { return fmt.Sprint("rack", node) }
-	o.Settings += "\nreplication: { replica_selector: rack }"
-}
+// ownRack gives each node a rack of its own, so that racks restrict no reassignment.
+func ownRack(node int) string { return fmt.Sprint("rack", node) }
 
 // consecutiveRacks puts neighbouring node ids into one rack, so that the first voters tend to share one and must be spread.
 func consecutiveRacks(nodes, racks int) func(node int) string {

@@ -41,6 +41,7 @@ type tortureOptions struct {
 
 	transactions  bool
 	followerReads bool
+	smallFetches  bool
 	racks         int
 	tiered        bool
 	shareGroup    bool
@@ -118,6 +119,7 @@ func NewTortureCommand(a *cli.App) *cobra.Command {
 	f.IntVar(&o.diskPartitions, "disk-partitions", 0, "Give the topics with disk durability at least this many partitions together")
 	f.IntVar(&o.racks, "racks", 0, "Divide the nodes into this many racks, for the faults killrack and cutrack")
 	f.BoolVar(&o.followerReads, "follower-reads", false, "Give nodes and consumers racks, so that consumers fetch from followers")
+	f.BoolVar(&o.smallFetches, "small-fetches", false, "Replicate 1 KiB at a time, so that lagging replicas change their connection")
 	f.BoolVar(&o.tiered, "tiered", false, "Tier every topic that is not compacted, with minimal local retention; adds store faults")
 	f.BoolVar(&o.shareGroup, "share-group", false, "Also read all topics with a share group, and check its deliveries and dead letters")
 	f.BoolVar(&o.registry, "registry", false, "Also register schemas on all nodes, and check that no id denotes two and none is lost")
@@ -189,6 +191,9 @@ func (o *tortureOptions) check() error {
 	case o.rate < 0:
 		return cli.Usage("--rate must not be negative")
 	}
+	if err := o.checkSmallFetches(); err != nil {
+		return err
+	}
 	if err := o.checkRoundTrip(); err != nil {
 		return err
 	}
@@ -199,6 +204,13 @@ func (o *tortureOptions) check() error {
 		var b [8]byte
 		_, _ = rand.Read(b[:]) // never fails
 		o.seed = binary.BigEndian.Uint64(b[:]) >> 1
+	}
+	return nil
+}
+
+func (o *tortureOptions) checkSmallFetches() error {
+	if o.smallFetches && (len(o.bootstrap) > 0 || o.compose != "") {
+		return cli.Usage("--small-fetches is for local nodes; with --bootstrap or --compose, set replication.fetch_max_bytes on the nodes")
 	}
 	return nil
 }
@@ -241,6 +253,9 @@ func (o *tortureOptions) flags() []string {
 	}
 	if o.followerReads {
 		out = append(out, "--follower-reads")
+	}
+	if o.smallFetches {
+		out = append(out, "--small-fetches")
 	}
 	if o.tiered {
 		out = append(out, "--tiered")

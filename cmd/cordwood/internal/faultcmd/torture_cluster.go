@@ -48,7 +48,8 @@ func newTortureCluster(ctx context.Context, a *cli.App, o *tortureOptions) (*tor
 		c.Place, err = tortureCompose(ctx, a, o, binary, c.dir)
 	} else {
 		c.Place, err = torture.NewProcesses(torture.ProcessOptions{Binary: binary, Dir: c.dir, Nodes: o.nodes, Seed: o.seed, Secured: o.secured,
-			FollowerReads: o.followerReads, Racks: o.racks, RoundTrip: o.roundTrip, Tiered: o.tiered, SmallWAL: true, Registry: o.registry})
+			FollowerReads: o.followerReads, Racks: o.racks, RoundTrip: o.roundTrip, Tiered: o.tiered, SmallWAL: true, Registry: o.registry,
+			SmallFetches: o.smallFetches})
 	}
 	if err != nil {
 		return nil, errors.Join(err, c.remove())

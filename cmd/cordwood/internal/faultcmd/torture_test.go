@@ -29,3 +29,14 @@ func TestTortureRoundTripIsCheckedAndRepeated(t *testing.T) {
 		require.ErrorContains(t, o.checkRoundTrip(), "--round-trip is for local nodes")
 	}
 }
+
+func TestSmallFetchesAreForLocalNodes(t *testing.T) {
+	local := tortureOptions{smallFetches: true}
+	require.NoError(t, local.checkSmallFetches())
+	require.Contains(t, local.flags(), "--small-fetches")
+	for _, o := range []tortureOptions{{bootstrap: []string{"localhost:9092"}}, {compose: "docker-compose.yml"}} {
+		require.NoError(t, o.checkSmallFetches())
+		o.smallFetches = true
+		require.ErrorContains(t, o.checkSmallFetches(), "--small-fetches is for local nodes")
+	}
+}
