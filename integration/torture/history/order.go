@@ -9,7 +9,7 @@ import (
 type step struct {
 	index int32
 	op    int32
-	since time.Duration // earliest time at which the record was fetched; clients prefetch, so it may be long before the poll
+	since time.Duration // see earliestFetch
 }
 
 // consumer holds the positions of a process.
@@ -41,10 +41,7 @@ func (c *checker) checkPolls() {
 				if v := &l.values[l.pairs[at].value]; v.writer == int32(i) && c.h.Header.Transactions {
 					c.addFinding(PrecommittedRead, s.Key, allowsLateEnd(op, LateCommit), func() Example { return c.precommitted(i, s) })
 				}
-				to := step{l.slots[slotID].index, int32(i), op.Start}
-				if w := l.values[l.pairs[at].value].writer; w != none {
-					to.since = min(to.since, c.h.Ops[w].Start)
-				}
+				to := step{l.slots[slotID].index, int32(i), c.earliestFetch(&l.values[l.pairs[at].value], int32(i))}
 				if seenBy[s.Key] != int32(i) {
 					if from, ok := r.at[s.Key]; ok && op.Type == OK {
 						c.checkStep(s.Key, from, to)
@@ -92,6 +89,15 @@ func moved(op *Op, key int) bool {
 		}
 	}
 	return false
+}
+
+// earliestFetch returns the earliest time at which a value that an operation has seen may have left the cluster. Clients prefetch, so
+// that can be long before the poll, and before a loss that was reported meanwhile.
+func (c *checker) earliestFetch(v *value, seenBy int32) time.Duration {
+	if v.writer == none {
+		return c.h.Ops[seenBy].Start
+	}
+	return min(c.h.Ops[seenBy].Start, c.h.Ops[v.writer].Start)
 }
 
 // checkStep checks one step of a poll. It must go to the next index.

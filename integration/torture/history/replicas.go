@@ -127,7 +127,7 @@ func (c *checker) checkPolled(k int, r *replica) {
 			continue
 		}
 		if stored := r.valueAt(at); stored != v && !(stored == 0 && l.replacedAt(v, at)) {
-			c.addFinding(DirtyRead, k, c.rules.reportedLoss(k, c.h.Ops[p.by].Start, at), func() Example {
+			c.addFinding(DirtyRead, k, c.rules.reportedLoss(k, c.earliestFetch(&l.values[p.value], p.by), at), func() Example {
 				return Example{Ops: []int{int(p.by)}, Offsets: []int64{at}, Values: []int64{v, stored}, Nodes: []int{r.Node}, Text: fmt.Sprintf(
 					"%s polled value %d of %s at offset %d, but the replica on node %d has %s there", c.op(int(p.by)), v, c.key(k), at, r.Node,
 					record(stored))}

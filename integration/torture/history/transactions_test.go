@@ -53,6 +53,17 @@ func TestPollBeforeLossNeedNotSeeReusedOffset(t *testing.T) {
 	require.Equal(t, ExitOrder, Check(h).Exit)
 }
 
+// Client 2 fetched value 2 before the loss, but first polls it when its offset holds value 3.
+func TestPrefetchedRecordMayBePolledAfterItsOffsetWasReused(t *testing.T) {
+	h := handMade(op(1, 0, 1, send(0, 1, 0)), op(1, 2, 3, send(0, 2, 1)), op(3, 7, 8, send(0, 3, 1)),
+		op(2, 9, 10, poll(at{0, 1, 0}, at{0, 2, 1})), op(4, 11, 12, poll(at{0, 1, 0}, at{0, 3, 1})))
+	h.Copies = []Copy{copyOf(1, 1, 3)}
+	h.Losses = []Loss{{From: 1, To: 100, At: 6}}
+	require.Equal(t, ExitOK, Check(h).Exit, said(Check(h)))
+	h.Losses[0].At = 1
+	require.Equal(t, ExitLost, Check(h).Exit, "a record that was sent after the report")
+}
+
 // Client 2 fetched before the loss, but polls its buffer afterwards and then rewinds.
 func TestPrefetchedRecordsMayBePolledAfterTheirLoss(t *testing.T) {
 	h := handMade(op(1, 0, 1, send(0, 1, 0)), op(1, 2, 3, send(0, 2, 2)), op(3, 7, 8, send(0, 3, 1)),

@@ -160,7 +160,7 @@ func (c *checker) checkOffset(k int, l *keyLog, s *slot) {
 	polled, since := 0, c.h.Ops[l.pairs[s.pair].by].Start
 	for p := s.pair; p != none; p = l.pairs[p].next {
 		all = append(all, l.pairs[p])
-		since = min(since, c.h.Ops[l.pairs[p].by].Start)
+		since = min(since, c.earliestFetch(&l.values[l.pairs[p].value], l.pairs[p].by))
 		if l.pairs[p].polled {
 			polled++
 		}
