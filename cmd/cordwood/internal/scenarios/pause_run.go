@@ -24,9 +24,9 @@ const (
 	// giveUpAfter is the time from the start of an event until outstanding records count as waiting for Never. franz-go gives up on
 	// a request to a hung node after 20 s, and may send another one.
 	giveUpAfter = time.Minute
-	// giveUpAfterFreeze applies to a frozen node instead, because franz-go's own timeouts can exceed a minute there: 30 s for EndTxn, 20 s
-	// if its metadata request goes to the same node, and 10 s for the abort.
-	giveUpAfterFreeze = 90 * time.Second
+	// giveUpAfterFreeze applies to a frozen node instead, because franz-go's own timeouts can exceed a minute there. A failed commit and
+	// its abort take 40 s, and sometimes twice as long.
+	giveUpAfterFreeze = 2 * time.Minute
 
 	maxTransactionalClients = 2
 )
