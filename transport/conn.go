@@ -274,7 +274,8 @@ func (c *conn) checkDisconnect(buffered int) error {
 // respond sends the response or passes it to the writer. It returns what the next request has to wait for.
 func (c *conn) respond(p *pending) (barrier chan struct{}, err error) {
 	c.mute(&p.resp)
-	if p.resp.FrameDone {
+	largeAndReady := p.large && p.resp.Wait == nil // its frame's charge also covers the decoded request and the response
+	if p.resp.FrameDone && !largeAndReady {
 		c.done(p)
 	}
 	if p.resp.Wait == nil && c.queued.Load() == 0 {
@@ -302,7 +303,7 @@ func (c *conn) respond(p *pending) (barrier chan struct{}, err error) {
 //
 // A response that is ready takes memory that no budget counts, so a connection queues only one. The exception is the response to a Produce
 // request that is not large: it is as small as the state of a delayed one. If it stopped the reader, each rejected request would make the
-// next append wait for all earlier acknowledgements, and a producer could fall behind for good after a leadership has moved.
+// next append wait for all earlier acknowledgements, and a producer might never catch up after a change of leader.
 func (p *pending) allowsPipelining() bool {
 	if p.resp.Wait != nil {
 		return !p.resp.Ordered
