@@ -23,6 +23,7 @@ type mode struct {
 	run        func(context.Context, options, plan) error
 	standalone func(context.Context, options) error // instead of run, for a mode without a plan
 	flags      []string                             // those that apply besides sharedFlags; nil: all that no other mode owns
+	unused     []string                             // those of sharedFlags that do not apply
 	defaults   map[string]string                    // by flag
 	duration   time.Duration                        // of a run, by default
 	bytes      int64                                // the default of -mb; 0: targetBytes
@@ -50,7 +51,8 @@ var modes = []mode{
 	{name: "volumes", help: "measure a live topic beside background work, with a limited volume for each node (needs root)", run: onVolumes,
 		flags: []string{"rows", "mb", "file-system"}, duration: targetRun, bytes: 1800e6},
 	{name: "one-producer", help: "measure one producer in short runs, in bulk and synchronously, to compare two builds", run: oneProducer,
-		flags: []string{"rows", "mb", "count"}, bytes: 700e6, defaults: map[string]string{"systems": "isr"}},
+		flags: []string{"rows", "mb", "count"}, bytes: 700e6, defaults: map[string]string{"systems": "isr"},
+		unused: []string{"cold", "profiles", "duration", "jvm-warmup"}},
 	{name: "fixed-rate", help: "measure the fixed-rate workloads", run: fixedRate},
 	{name: "overview", help: "measure throughput, the synchronous producer, groups and failovers",
 		run: func(ctx context.Context, o options, _ plan) error { return compare(ctx, o, "latency", "load") }},
@@ -95,7 +97,8 @@ func (o *options) applyMode(flags *flag.FlagSet) error {
 		return rejectOwnedFlags(given)
 	}
 	o.fixedRate.duration = cmp.Or(o.fixedRate.duration, o.mode.duration)
-	err := allowOnly(given, o.mode.name, slices.Concat(sharedFlags, o.mode.flags))
+	isUnused := func(name string) bool { return slices.Contains(o.mode.unused, name) }
+	err := allowOnly(given, o.mode.name, slices.DeleteFunc(slices.Concat(sharedFlags, o.mode.flags), isUnused))
 	for name, value := range o.mode.defaults {
 		if !slices.Contains(given, name) {
 			err = errors.Join(err, flags.Set(name, value))

@@ -51,18 +51,19 @@ func TestTargetModesHaveTheirOwnDefaults(t *testing.T) {
 
 func TestFlagsOfAnotherModeAreRejected(t *testing.T) {
 	for args, want := range map[string]string{
-		"-rows latency":            "-rows needs -distance, -durability, -one-producer, -share-groups, -tiering or -volumes",
-		"-tiering -short -mb 500":  "-short and -mb exclude each other",
-		"-partitions 5":            "-partitions needs -tiering",
-		"-tiering -partitions -1":  "-partitions must not be negative",
-		"-tiering -share-groups":   "-tiering does not apply to -share-groups",
-		"-file-system xfs":         "-file-system needs -volumes",
-		"-producers 3":             "-producers needs -distance",
-		"-share-groups -svg a.svg": "-svg does not apply to -share-groups",
-		"-share-groups -mb 1":      "-share-groups needs an -mb of at least 32",
-		"-distance -rates 5":       "-rates does not apply to -distance",
-		"-distance -highest-rate":  "-highest-rate does not apply to -distance",
-		"-highest-rate -svg a.svg": "-svg does not apply to -highest-rate",
+		"-rows latency":             "-rows needs -distance, -durability, -one-producer, -share-groups, -tiering or -volumes",
+		"-tiering -short -mb 500":   "-short and -mb exclude each other",
+		"-partitions 5":             "-partitions needs -tiering",
+		"-tiering -partitions -1":   "-partitions must not be negative",
+		"-tiering -share-groups":    "-tiering does not apply to -share-groups",
+		"-file-system xfs":          "-file-system needs -volumes",
+		"-one-producer -profiles p": "-profiles does not apply to -one-producer",
+		"-producers 3":              "-producers needs -distance",
+		"-share-groups -svg a.svg":  "-svg does not apply to -share-groups",
+		"-share-groups -mb 1":       "-share-groups needs an -mb of at least 32",
+		"-distance -rates 5":        "-rates does not apply to -distance",
+		"-distance -highest-rate":   "-highest-rate does not apply to -distance",
+		"-highest-rate -svg a.svg":  "-svg does not apply to -highest-rate",
 	} {
 		_, err := optionsOf(t, args)
 		require.EqualError(t, err, want)

@@ -232,12 +232,12 @@ func (r *pauseRun) measure(ctx context.Context) (Pauses, error) {
 		return Pauses{}, err
 	}
 	window := span{from, r.now() + aftermath}
-	patience := giveUpAfter
+	timeout := giveUpAfter
 	if r.freezes {
-		patience = giveUpAfterFreeze
+		timeout = giveUpAfterFreeze
 	}
-	limit := patience - min(pauses.Took, eventTimeout) // an event of several steps may outlast the patience
-	_ = r.awaitComplete(ctx, window.to, limit)         // what is still outstanding waits for Never
+	limit := timeout - min(pauses.Took, eventTimeout) // an event of several steps may outlast the timeout
+	_ = r.awaitComplete(ctx, window.to, limit)        // what is still outstanding waits for Never
 	var observations []observation
 	for _, s := range r.streams {
 		o := s.observe(window.to)
