@@ -148,11 +148,11 @@ func walkBatches(spans []record.Span, from int64, f func(*record.Header, *record
 	var rr record.RecordReader
 	var b []byte
 	for _, s := range spans {
-		oneBatch := make([]byte, s.Len)
-		if _, err := s.Src.ReadAt(oneBatch, s.Off); err != nil {
+		data := make([]byte, s.Len)
+		if _, err := s.Src.ReadAt(data, s.Off); err != nil {
 			return from, err
 		}
-		b = append(b, oneBatch...)
+		b = append(b, data...)
 	}
 	for end = from; len(b) > 0; {
 		h, err := record.ParseHeader(b)

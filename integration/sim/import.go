@@ -324,11 +324,11 @@ func (w *World) fetchImported(n *node, at int64) (batches []byte, aborted []part
 	defer res.Release()
 	a := res.Answers[0]
 	for _, s := range a.Spans {
-		oneBatch := make([]byte, s.Len)
-		if _, err := s.Src.ReadAt(oneBatch, s.Off); err != nil {
+		data := make([]byte, s.Len)
+		if _, err := s.Src.ReadAt(data, s.Off); err != nil {
 			return nil, nil, err
 		}
-		batches = append(batches, oneBatch...)
+		batches = append(batches, data...)
 	}
 	if a.Err == nil && len(batches) == 0 {
 		w.fail("M3: a consumer is stuck at offset %d of node %d", at, n.id)

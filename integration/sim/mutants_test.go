@@ -226,7 +226,7 @@ func (h *mutantSearch) search(m mutant.Mutant, f finding, budget time.Duration) 
 	if listed(mutant.Streams, m.Name) { // some only delay a commit
 		return h.directed(f, binary, `^TestS17\d`)
 	}
-	if listed(mutant.Fetchers, m.Name) { // most only delay a commit
+	if listed(mutant.Fetchers, m.Name) { // most of these mutants only delay a commit, which breaks no invariant
 		return h.directed(f, binary, `^TestS2(6[6-9]|70)_`)
 	}
 	if listed(mutant.Shares, m.Name) { // share groups have schedules of their own

@@ -235,7 +235,7 @@ func (w *World) moveFetch(i int) {
 		}
 		f.from.sendSessionUpdates()
 	case w.streams && f.stage() == requestInFlight && f.to.accepts() && (w.behindDelayedFetch(i) || w.chance(30)):
-		w.receiveFetch(f, w.rng.IntN(4) == 0)
+		w.receiveFetch(f, w.randomFetchSize())
 		f.to.sendSessionUpdates()
 	case f.resp == nil:
 		if !w.serve(f) {
@@ -248,25 +248,42 @@ func (w *World) moveFetch(i int) {
 	}
 }
 
+// fetchSize is how much a fetch response may hold.
+type fetchSize int
+
+const (
+	allBatches fetchSize = iota // as many as the request allows
+	oneBatch
+)
+
+// randomFetchSize limits every fourth response to one batch, so that followers also stop between the batches of a burst.
+func (w *World) randomFetchSize() fetchSize {
+	if w.rng.IntN(4) == 0 {
+		return oneBatch
+	}
+	return allBatches
+}
+
 // serve lets the leader respond. It returns false if the leader is down or rejects the session.
 func (w *World) serve(f *fetch) bool {
-	return f.to.accepts() && w.respond(f, w.rng.IntN(4) == 0)
+	return f.to.accepts() && w.respond(f, w.randomFetchSize())
 }
 
-// receiveFetch lets a fetch arrive at a running node, which records its positions. With oneBatch the response will hold one batch at most.
-func (w *World) receiveFetch(f *fetch, oneBatch bool) {
+// receiveFetch lets a fetch arrive at a running node, which records its positions.
+func (w *World) receiveFetch(f *fetch, size fetchSize) {
 	req := dialect.ReadFetch(f.step.Request)
 	req.MaxWait = 0
-	if oneBatch {
+	if size == oneBatch {
 		req.MaxBytes = 1
 	}
-	f.server, f.pending = f.to.replicas, f.to.replicas.Fetch(context.Background(), &req)
+	f.server = f.to.replicas
+	f.pending = f.server.Fetch(context.Background(), &req)
 }
 
-// respond builds a running leader's response to a fetch. With oneBatch it holds one batch at most.
-func (w *World) respond(f *fetch, oneBatch bool) bool {
+// respond builds a running leader's response to a fetch. The size applies only if the leader has not received the fetch yet.
+func (w *World) respond(f *fetch, size fetchSize) bool {
 	if f.pending == nil {
-		w.receiveFetch(f, oneBatch)
+		w.receiveFetch(f, size)
 	}
 	if f.server != f.to.replicas {
 		return false // the process has ended since
@@ -277,7 +294,8 @@ func (w *World) respond(f *fetch, oneBatch bool) bool {
 	}
 	w.maybeSendPlaceholder(f, &res)
 	var err error
-	if f.resp, err = dialect.DeliverFetch(f.step.Request, &res); err != nil {
+	f.resp, err = dialect.DeliverFetch(f.step.Request, &res)
+	if err != nil {
 		w.note("an answer's records cannot be read: %v", err)
 		return false
 	}

@@ -349,7 +349,7 @@ func TestS49_IgnoresEvidenceOfEarlierMembership(t *testing.T) {
 		require.Equal(t, A, w.partitionState().Leader)
 		require.EqualValues(t, 0, w.logEnd(C))
 		// The old fetch and the old certificate arrive now.
-		w.respond(fetch, false)
+		w.respond(fetch, allBatches)
 		w.breakConnection(fetch)
 		w.deliverAll()
 		for _, v := range w.node(A).leader().Replicas(w.log(A), w.now) {

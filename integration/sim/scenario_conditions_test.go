@@ -23,7 +23,7 @@ func writeIf(w *World, writer int, id int32, expected int64) *produceCall {
 	return retryIf(w, writer, id)
 }
 
-// retryIf makes a writer send its batch again. With acks=1, only the condition makes it wait for a commit.
+// retryIf makes a writer send its batch again. With acks=1, only the condition makes the response wait for a commit.
 func retryIf(w *World, writer int, id int32) *produceCall {
 	s := w.sendConditional(writer, w.node(id), 1)
 	w.check()
@@ -40,7 +40,8 @@ func TestS300_OneOfTwoWritersWinsAndBothWaitForTheCommit(t *testing.T) {
 	for name, setup := range map[string]Setup{"isr": {}, "quorum": quorumSetup} {
 		t.Run(name, func(t *testing.T) {
 			forEachDurability(t, withConditions(setup), func(t *testing.T, w *World) {
-				x, y := writeIf(w, 0, A, 0), writeIf(w, 1, A, 0)
+				x := writeIf(w, 0, A, 0)
+				y := writeIf(w, 1, A, 0)
 				require.EqualValues(t, 1, w.logEnd(A))
 				require.False(t, x.done || y.done)
 				w.runWithoutFaults()

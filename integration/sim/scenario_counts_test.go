@@ -145,10 +145,10 @@ func TestS53_BytesBeingSentNeverChange(t *testing.T) {
 func bytesOf(t *testing.T, spans []record.Span) (b []byte) {
 	t.Helper()
 	for _, s := range spans {
-		oneBatch := make([]byte, s.Len)
-		_, err := s.Src.ReadAt(oneBatch, s.Off)
+		data := make([]byte, s.Len)
+		_, err := s.Src.ReadAt(data, s.Off)
 		require.NoError(t, err)
-		b = append(b, oneBatch...)
+		b = append(b, data...)
 	}
 	return b
 }
@@ -340,7 +340,7 @@ func TestS42_DiskTopicSurvivesPowerLossOfAllNodes(t *testing.T) {
 			w.disconnect(A, B)
 			w.disconnect(A, C)
 			tail := w.produceAcksAll(A, 10)
-			w.flushNodes(A) // which rolls
+			w.flushNodes(A) // a flush rolls the full segment
 			tail = append(tail, w.produceAcksAll(A, 10)...)
 			w.flushNodes(A)
 			require.EqualValues(t, 22, w.log(A).FlushedOffset())

@@ -72,7 +72,7 @@ func TestS262_DeletionSparesTheRecordsThatReuseItsOffsets(t *testing.T) {
 }
 
 // deleteInTwoHistories deletes below offset 8 while B and C are down. C is elected with two records and writes others up to offset 10.
-// It deletes below 6 while B, which has all ten records of the first history, is still down.
+// The leader then deletes below 6 while B, which has all ten records of the first history, is still down.
 func deleteInTwoHistories(t *testing.T, w *World) (first, second []*produceCall) {
 	t.Helper()
 	first = produceCommitted(t, w, 2)

@@ -14,16 +14,17 @@ import (
 
 var fetchersSetup = Setup{fetchers: 3, KeepLeaders: true}
 
+// toA names the connection of one of a follower's fetchers to the leader A.
 func toA(fetcher int32) replica.StepConnection {
 	return replica.StepConnection{Leader: A, Fetcher: fetcher}
 }
 
-// fetchOn is one complete fetch of a node on one of its connections to A. It returns at most one batch.
+// fetchOn is one complete fetch of a node on one of its connections to A. The response holds at most one batch.
 func fetchOn(t *testing.T, w *World, id, fetcher int32) {
 	t.Helper()
 	f := w.nextFetchOn(w.node(id), toA(fetcher))
 	require.NotNil(t, f)
-	require.True(t, w.respond(f, true))
+	require.True(t, w.respond(f, oneBatch))
 	w.deliverResponse(f)
 }
 
@@ -33,6 +34,7 @@ func moveAway(w *World, id, to int32) *fetch {
 	return w.nextFetchOn(w.node(id), toA(mainFetcher))
 }
 
+// viewAtA returns what the leader A knows about a replica.
 func viewAtA(w *World, id int32) partition.ReplicaView {
 	views := w.node(A).leader().Replicas(w.log(A), w.now)
 	return views[slices.IndexFunc(views, func(v partition.ReplicaView) bool { return v.ID == id })]
@@ -96,13 +98,13 @@ func TestS269_LiveConnectionDoesNotVouchForAHungOne(t *testing.T) {
 			fetchOn(t, w, C, mainFetcher)
 			w.fetchOnce(B)
 		}
-		w.node(A).replicas.RejectingWrites() // it collects the times of all sessions
+		w.node(A).replicas.RejectingWrites() // makes the leader collect the fetch times of all its sessions
 		require.Equal(t, hungSince, viewAtA(w, C).LastFetch)
 		require.Equal(t, w.now, viewAtA(w, B).LastFetch)
 	})
 }
 
-// leaveBehind restarts C after it has missed so many committed batches.
+// leaveBehind restarts C after it has missed the given number of committed batches.
 func leaveBehind(t *testing.T, w *World, batches int) {
 	t.Helper()
 	produceCommitted(t, w, 1)
@@ -119,7 +121,7 @@ func fetchEverywhere(t *testing.T, w *World, id int32) (running []int32) {
 	t.Helper()
 	for _, c := range w.node(id).replicas.Connections() {
 		if f := w.nextFetchOn(w.node(id), c); f != nil {
-			require.True(t, w.respond(f, true))
+			require.True(t, w.respond(f, oneBatch))
 			w.deliverResponse(f)
 		}
 	}

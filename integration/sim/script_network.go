@@ -57,7 +57,7 @@ func (w *World) nextFetch(id int32) *fetch {
 
 // serveFetch lets the leader serve a fetch. It returns false if the leader is down or rejects the session.
 func (w *World) serveFetch(f *fetch) bool {
-	ok := f.to.up() && w.respond(f, false)
+	ok := f.to.up() && w.respond(f, allBatches)
 	if !ok {
 		w.breakConnection(f)
 	}
@@ -83,17 +83,17 @@ func (w *World) fetchLosingResponse(id int32) {
 }
 
 // fetchOnce is one complete fetch of a node. It returns false if that did not get through.
-func (w *World) fetchOnce(id int32) bool { return w.fetchRoundTrip(id, false) }
+func (w *World) fetchOnce(id int32) bool { return w.fetchRoundTrip(id, allBatches) }
 
 // fetchOneBatch is a fetchOnce that returns at most one batch.
-func (w *World) fetchOneBatch(id int32) bool { return w.fetchRoundTrip(id, true) }
+func (w *World) fetchOneBatch(id int32) bool { return w.fetchRoundTrip(id, oneBatch) }
 
-func (w *World) fetchRoundTrip(id int32, fetchOneBatch bool) bool {
+func (w *World) fetchRoundTrip(id int32, size fetchSize) bool {
 	f := w.nextFetch(id)
 	if f == nil {
 		return false
 	}
-	if !w.reaches(id, f.to.id) || !w.reaches(f.to.id, id) || !f.to.accepts() || !w.respond(f, fetchOneBatch) {
+	if !w.reaches(id, f.to.id) || !w.reaches(f.to.id, id) || !f.to.accepts() || !w.respond(f, size) {
 		w.breakConnection(f)
 		w.check()
 		return false

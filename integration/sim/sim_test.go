@@ -24,9 +24,11 @@ var (
 
 func profiles(t *testing.T) []Profile {
 	all := append(Profiles(), Profile{Name: "swarm"})
-	if *profileFlag == "" { // the other profiles add no faults that would expose a mutant of replication
+	if *profileFlag == "" {
 		return slices.DeleteFunc(all, func(p Profile) bool {
-			return (p.transactions || p.followerReads || p.tiered || p.rollbacks || p.timed != nil) && os.Getenv(mutantVariable) != ""
+			// These profiles add no faults that would expose a mutant of replication.
+			specialised := p.transactions || p.followerReads || p.tiered || p.rollbacks || p.timed != nil
+			return specialised && os.Getenv(mutantVariable) != ""
 		})
 	}
 	for _, p := range all {

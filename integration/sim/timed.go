@@ -303,6 +303,14 @@ func (r *timedRun) moveFetches(n *timedNode) {
 	}
 }
 
+// fetchSize returns how much the node's leader sends it in one response.
+func (n *timedNode) fetchSize() fetchSize {
+	if n.copiesSlowly {
+		return oneBatch
+	}
+	return allBatches
+}
+
 // moveFetch takes a fetch to its next stage if that is due, and reports whether the fetch has ended.
 func (r *timedRun) moveFetch(n *timedNode, f *timedFetch) (ended bool) {
 	w := r.w
@@ -317,7 +325,7 @@ func (r *timedRun) moveFetch(n *timedNode, f *timedFetch) (ended bool) {
 		return true
 	}
 	if f.to.up() && f.stage() == requestInFlight {
-		w.receiveFetch(f.fetch, n.copiesSlowly)
+		w.receiveFetch(f.fetch, n.fetchSize())
 		f.to.sendSessionUpdates()
 		f.heldUntil = w.now.Add(w.timeouts.fetchWait)
 	}
@@ -326,7 +334,7 @@ func (r *timedRun) moveFetch(n *timedNode, f *timedFetch) (ended bool) {
 	}
 	responded := false
 	if f.to.up() {
-		responded = w.respond(f.fetch, n.copiesSlowly)
+		responded = w.respond(f.fetch, n.fetchSize())
 	}
 	if !responded {
 		w.breakConnection(f.fetch)
