@@ -20,6 +20,17 @@ func produceTo(partitions int) *kmsg.ProduceRequest {
 	return req
 }
 
+// delayedUntil returns a delayed response that becomes resp when the channel is closed.
+func delayedUntil(acknowledged <-chan struct{}, resp transport.Response) transport.Response {
+	return transport.Response{Wait: func(ctx context.Context) transport.Response {
+		select {
+		case <-acknowledged:
+		case <-ctx.Done():
+		}
+		return resp
+	}}
+}
+
 // The second request of each case is answered at once, while the first waits for its acknowledgement.
 func TestWhichReadyResponsesHoldBackTheNextRequest(t *testing.T) {
 	const (
@@ -47,13 +58,7 @@ func TestWhichReadyResponsesHoldBackTheNextRequest(t *testing.T) {
 				handled.Add(1)
 				resp := transport.Response{Body: r.Body.ResponseKind()}
 				if r.CorrelationID == waiting {
-					return transport.Response{Wait: func(ctx context.Context) transport.Response {
-						select {
-						case <-acknowledged:
-						case <-ctx.Done():
-						}
-						return resp
-					}}
+					return delayedUntil(acknowledged, resp)
 				}
 				if r.CorrelationID == ready && c.change != nil {
 					c.change(&resp)
@@ -84,4 +89,34 @@ func TestWhichReadyResponsesHoldBackTheNextRequest(t *testing.T) {
 			}
 		})
 	}
+}
+
+// The decoded form of a large request and its response are many times the frame's size, and only the frame's charge accounts for them.
+func TestLargeProduceStaysChargedWhileItsReadyResponseIsQueued(t *testing.T) {
+	const waiting, large = 0, 1
+	var largeIsHandled atomic.Bool
+	acknowledged := make(chan struct{})
+	srv := start(t, &stub{handle: func(_ context.Context, r *transport.Request) transport.Response {
+		resp := transport.Response{FrameDone: true, Body: r.Body.ResponseKind()}
+		if r.CorrelationID == waiting {
+			return delayedUntil(acknowledged, resp)
+		}
+		largeIsHandled.Store(true)
+		return resp
+	}}, nil)
+	conn := dialRaw(t, srv, "external")
+	largeFrame := frameOf(large, produceTo(20_000))
+	_, err := conn.Write(append(frameOf(waiting, produceTo(1)), largeFrame...))
+	require.NoError(t, err)
+
+	require.Eventually(t, largeIsHandled.Load, 10*time.Second, time.Millisecond)
+	isReleased := func() bool { return srv.Usage().Bytes < int64(len(largeFrame)) }
+	require.Never(t, isReleased, 100*time.Millisecond, time.Millisecond)
+
+	close(acknowledged)
+	for _, want := range []int32{waiting, large} {
+		got, _ := readFrame(t, conn)
+		require.Equal(t, want, got)
+	}
+	require.Eventually(t, func() bool { return srv.Usage().Bytes == 0 }, 10*time.Second, time.Millisecond)
 }
