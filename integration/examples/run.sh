@@ -64,7 +64,9 @@ example_java() {
 example_testcontainers() {
   enter_copy java
   # Ryuk and the startup checks would pull images. Without Ryuk, a shutdown hook removes the container.
-  check testcontainers env -u CORDWOOD_DEV_URL TESTCONTAINERS_RYUK_DISABLED=true TESTCONTAINERS_CHECKS_DISABLE=true mvn -q -B test
+  # Inside a container, Testcontainers can also pull an image to find the engine's host. The tests expect that host to be this one.
+  check testcontainers env -u CORDWOOD_DEV_URL TESTCONTAINERS_RYUK_DISABLED=true TESTCONTAINERS_CHECKS_DISABLE=true \
+    TESTCONTAINERS_HOST_OVERRIDE="${TESTCONTAINERS_HOST_OVERRIDE:-localhost}" mvn -q -B test
 }
 
 [ $# -gt 0 ] || set -- go python node java testcontainers
