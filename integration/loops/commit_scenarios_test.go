@@ -71,7 +71,7 @@ func startScenario(t *testing.T, args string) *scenarioRun {
 	return r
 }
 
-// nextCluster reads the progress until a cluster is announced. A scenario starts over if its nodes leave their roles before the fault.
+// nextCluster reads the progress until a cluster is announced. A scenario starts over if the preparation of its fault fails.
 func (r *scenarioRun) nextCluster() bool {
 	for {
 		line, err := r.stderr.ReadString('\n')

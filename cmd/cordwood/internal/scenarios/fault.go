@@ -26,10 +26,11 @@ func (c *cluster) inject(ctx context.Context, s *Scenario, e *evidence) error {
 		return err
 	}
 	if len(s.behind) > 0 {
+		frozenAt := time.Now()
 		if err := harness.Sleep(ctx, hiccup); err != nil {
 			return err
 		}
-		if err := e.verifyBehind(ctx, s); err != nil {
+		if err := e.verifyBehind(ctx, s, frozenAt); err != nil {
 			return err
 		}
 	}

@@ -24,7 +24,7 @@ const (
 	recoveryTimeout = 30 * time.Second
 	// abandonAfter bounds the same waits if the cluster is not expected to recover.
 	abandonAfter = time.Second
-	// setupAttempts limits how often a scenario starts over because the nodes left their roles. An injected fault is never repeated.
+	// setupAttempts limits how often a scenario starts over; see mayStartOver.
 	setupAttempts = 3
 )
 
@@ -59,7 +59,7 @@ func Run(ctx context.Context, scenarios []Scenario, opt Options) (*Report, error
 	for i, s := range scenarios {
 		opt.Progress("scenario %d of %d: %s", i+1, len(scenarios), s.Name)
 		result, err := runScenario(ctx, &s, &opt)
-		for attempt := 1; errors.Is(err, errMisplaced) && attempt < setupAttempts && ctx.Err() == nil; attempt++ {
+		for attempt := 1; mayStartOver(err) && attempt < setupAttempts && ctx.Err() == nil; attempt++ {
 			opt.Progress("  starting over: %v", err)
 			result, err = runScenario(ctx, &s, &opt)
 		}
@@ -73,6 +73,11 @@ func Run(ctx context.Context, scenarios []Scenario, opt Options) (*Report, error
 		report.Scenarios = append(report.Scenarios, result)
 	}
 	return report, nil
+}
+
+// mayStartOver reports whether a scenario has failed in the preparation of its fault. An injected fault is never repeated.
+func mayStartOver(err error) bool {
+	return errors.Is(err, errMisplaced) || errors.Is(err, errMistimed)
 }
 
 func newResult(s *Scenario) Result {

@@ -35,6 +35,8 @@ const (
 	// hiccup is how long a follower is frozen so that a kill finds it behind the leader. On loopback it would otherwise have every
 	// record, and no rule could lose one. It is too short for any timeout, so the follower stays in the ISR.
 	hiccup = 200 * time.Millisecond
+	// maxHiccup is the longest freeze that is reported as a hiccup. Losses and outages grow with its length.
+	maxHiccup = 500 * time.Millisecond
 	// A stalling disk holds every write and fsync during the first stallLength of each stallPeriod.
 	stallLength, stallPeriod = time.Second, 5 * time.Second
 )

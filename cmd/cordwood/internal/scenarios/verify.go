@@ -27,6 +27,9 @@ const (
 // errMisplaced means that the nodes were not in their roles when the fault was due, so it was not injected.
 var errMisplaced = errors.New("the nodes left their roles before the fault")
 
+// errMistimed means that a hiccup did not put the followers behind in time, so no node was killed.
+var errMistimed = errors.New("the followers were not behind as planned")
+
 // checkPlacement returns an error unless the fault would hit what it is meant to: the controller and the leader are the nodes with these
 // roles, and every variant has all its replicas in sync.
 func (c *cluster) checkPlacement(ctx context.Context, s *Scenario) error {
@@ -155,16 +158,21 @@ func awaitSize(ctx context.Context, n *harness.Node, topic string, atLeast int64
 	}
 }
 
-// verifyBehind waits until the leader has records of every topic that the followers in their hiccup lack.
-func (e *evidence) verifyBehind(ctx context.Context, s *Scenario) error {
+// verifyBehind waits until the leader has records of every topic that the followers in their hiccup lack. The wait prolongs the
+// hiccup, and need not end soon: a producer sends nothing more if the follower already has all the batches that it may have in flight.
+func (e *evidence) verifyBehind(ctx context.Context, s *Scenario, frozenAt time.Time) error {
 	for _, r := range s.behind {
 		for _, v := range s.variants {
-			err := poll(ctx, verifyTimeout, func(context.Context) error { return checkBehind(e.roles[leader], e.roles[r], v.topic()) })
+			remaining := maxHiccup - time.Since(frozenAt)
+			err := poll(ctx, remaining, func(context.Context) error { return checkBehind(e.roles[leader], e.roles[r], v.topic()) })
 			if err != nil {
-				return err
+				return fmt.Errorf("%w: %w", errMistimed, err)
 			}
 		}
 		e.add(r, "lacked records of every topic at the kill")
+	}
+	if frozenFor := time.Since(frozenAt); frozenFor > maxHiccup {
+		return fmt.Errorf("%w: they were frozen for %s instead of %s", errMistimed, frozenFor.Round(time.Millisecond), hiccup)
 	}
 	return nil
 }

@@ -126,3 +126,32 @@ func TestOnlySegmentsCountAsStored(t *testing.T) {
 	require.NoError(t, checkBehind(ahead, behind, "t"))
 	require.EqualError(t, checkBehind(ahead, ahead, "t"), "node 1 should be behind the leader, but has all of t")
 }
+
+// A scenario that waited for its followers to fall behind would report the losses and the outage of a much longer freeze.
+func TestFollowerMustFallBehindWithinItsHiccup(t *testing.T) {
+	for name, c := range map[string]struct {
+		appendsAfter, verifiedAfter time.Duration // since the freeze
+		want                        error
+	}{
+		"behind at once":           {appendsAfter: 5 * ms, verifiedAfter: hiccup},
+		"behind at the next check": {appendsAfter: hiccup + 5*ms, verifiedAfter: hiccup},
+		"the producer is blocked":  {appendsAfter: 4 * time.Second, verifiedAfter: hiccup, want: errMistimed},
+		"the benchmark is delayed": {appendsAfter: 5 * ms, verifiedAfter: 4 * time.Second, want: errMistimed},
+	} {
+		synctest.Test(t, func(t *testing.T) {
+			e := evidence{cluster: &cluster{}}
+			for _, r := range []role{leader, firstFollower} {
+				e.roles[r] = &harness.Node{ID: int(r) + 1, Dir: t.TempDir()}
+			}
+			dir := filepath.Join(e.roles[leader].DataDir(), acksOne.topic()+"-0")
+			require.NoError(t, os.MkdirAll(dir, 0o755))
+			frozenAt := time.Now()
+			appender := time.AfterFunc(c.appendsAfter, func() { assert.NoError(t, os.WriteFile(filepath.Join(dir, "0.log"), []byte{0}, 0o644)) })
+			defer appender.Stop()
+
+			time.Sleep(c.verifiedAfter)
+			err := e.verifyBehind(t.Context(), &Scenario{variants: []variant{acksOne}, behind: []role{firstFollower}}, frozenAt)
+			assert.ErrorIs(t, err, c.want, name)
+		})
+	}
+}
