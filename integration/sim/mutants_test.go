@@ -194,14 +194,14 @@ const directedTests, followerReadTests = `^TestS\d`, `^TestS40`
 var rareSchedules = map[string]uint64{
 	"forkPlaceholder":       401520,
 	"forkContradictedLeads": 401245,
-	"forkUploadIgnored":     402148,
 	"forkRepaired":          403395,
-	"forkExpires":           401341,
 	"forkCompacted":         401383,
 	"forkCommonEndIgnored":  408472,
 	"lossIgnoresMissing":    402650,
 	"hungBeforeISR":         3977523887226120522,
 	"markerMakesSilent":     7600644709356050487,
+	"firstSuccessor":        5661682138086566690,
+	"timeoutBeforeRequest":  242466457917654496,
 }
 
 // search runs random schedules in a mutant. If they do not find it in its first round, the directed tests follow.

@@ -159,6 +159,54 @@ func TestS182_ForkedLeaderKeepsTheLogThatItRestarts(t *testing.T) {
 	})
 }
 
+// plantFork marks a node's log as forked. The scenario must end the fork before the cluster heals: the invariants know of no rollback,
+// so they would reject the truncation that resolves the fork.
+func plantFork(t *testing.T, w *World, id, commonEpoch int32) (end func()) {
+	t.Helper()
+	require.NoError(t, w.log(id).MarkForked(record.Fork{CommonEpoch: commonEpoch}))
+	return func() { require.NoError(t, w.log(id).EndFork()) }
+}
+
+// C's log has the offsets and the leader epoch of the upload. That epoch is from after C's fork, so C's records may be other ones.
+func TestS182_ForkedLogStandsForElectionWithoutTheEpochOfAnUpload(t *testing.T) {
+	forEachRule(t, tieredSetup, func(t *testing.T, w *World) {
+		produceCommitted(t, w, 1)
+		commonEpoch, commonEnd := w.log(C).LastEpoch(), w.log(C).EndOffset()
+		failover(t, w, B, B, C)
+		w.runWithoutFaults()
+		produceCommitted(t, w, 6)
+		uploadSegments(t, w, B, C)
+		w.fenceNodes(A, C, B)
+		w.applyMetadata()
+		reportedEnd := func() int64 {
+			report, ok := w.node(C).replica().Report()
+			require.True(t, ok)
+			return report.End
+		}
+		require.Equal(t, w.log(B).EndOffset(), reportedEnd())
+
+		endFork := plantFork(t, w, C, commonEpoch)
+		defer endFork()
+		require.Equal(t, commonEnd, reportedEnd())
+	})
+}
+
+// The records that the partition has deleted may be other ones than those that a forked log has at their offsets.
+func TestS182_ForkedLogKeepsRecordsBelowTheLogStart(t *testing.T) {
+	forEachRule(t, tieredSetup, func(t *testing.T, w *World) {
+		produceCommitted(t, w, 5)
+		uploadSegments(t, w, A, B, C)
+		endFork := plantFork(t, w, C, record.NoEpoch)
+		defer endFork()
+		w.tier.deleted = 3
+		require.NoError(t, w.node(A).replica().RaiseStart(3))
+		w.node(A).sendSessionUpdates()
+		w.deliverAll()
+		w.applyMetadata()
+		require.Equal(t, []int64{3, 0}, []int64{w.log(B).StartOffset(), w.log(C).StartOffset()})
+	})
+}
+
 func TestS183_UncleanLeaderStartsAtLogStartWithoutStore(t *testing.T) {
 	forEachRule(t, tieredSetup, func(t *testing.T, w *World) {
 		w.isolate(C)
