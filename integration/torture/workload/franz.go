@@ -51,6 +51,11 @@ func (f franz) producer(o producerOptions) (producer, error) {
 	if o.transactional != "" {
 		opts = append(opts, kgo.TransactionalID(o.transactional), kgo.TransactionTimeout(txnTimeout))
 	}
+	if !o.once && o.transactional == "" {
+		// Otherwise franz-go ignores sendTimeout for a record that may have been appended, and retries as long as its partition refuses
+		// writes. A transaction has its watchdog instead.
+		opts = append(opts, kgo.AllowIdempotentProduceCancellation())
+	}
 	if o.delayer != nil {
 		f.security.TLS = nil // the delayer must see plaintext, so it does TLS itself
 		opts = append(opts, kgo.Dialer(o.delayer.dial), kgo.WithHooks(o.delayer), protocolVersions(o.txnVersion))
