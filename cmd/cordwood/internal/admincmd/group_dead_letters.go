@@ -127,7 +127,7 @@ A replay leaves the letters where they are. To skip those that were replayed bef
 }
 
 func deadLetters(ctx context.Context, a *cli.App, o deadLettersOptions) (cli.View, error) {
-	c, err := a.Connect(ctx, replayTimeout(a))
+	c, err := a.Connect(ctx, replayOptions(a)...)
 	if err != nil {
 		return nil, err
 	}

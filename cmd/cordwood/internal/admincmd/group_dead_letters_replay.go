@@ -57,7 +57,7 @@ func replayDeadLetters(ctx context.Context, a *cli.App, c *client.Client, v *dea
 			originals.add(p, l.Offset, l)
 		}
 	}
-	large := &cli.LargeProducer{App: a, Options: []kgo.Opt{replayTimeout(a), kgo.ProducerBatchCompression(kgo.GzipCompression())}}
+	large := &cli.LargeProducer{App: a, Options: append(replayOptions(a), kgo.ProducerBatchCompression(kgo.GzipCompression()))}
 	defer large.Close()
 	replay(ctx, c, large, originals, v.ReplayedTo, letterReplayed)
 	for _, l := range v.Letters {
@@ -78,7 +78,20 @@ func replayDeadLetters(ctx context.Context, a *cli.App, c *client.Client, v *dea
 	return v, nil
 }
 
-func replayTimeout(a *cli.App) kgo.Opt { return kgo.RecordDeliveryTimeout(max(a.Timeout, time.Second)) }
+// replayOptions applies --timeout to each record. Without the second option, the library would ignore the timeout and an interrupt
+// for a record that may have been appended.
+func replayOptions(a *cli.App) []kgo.Opt {
+	return []kgo.Opt{kgo.RecordDeliveryTimeout(max(a.Timeout, time.Second)), kgo.AllowIdempotentProduceCancellation()}
+}
+
+// describeReplayFailure explains why a record was not acknowledged.
+func describeReplayFailure(err error) string {
+	outcomeUnknown := errors.Is(err, kgo.ErrRecordTimeout) || errors.Is(err, context.Canceled)
+	if outcomeUnknown {
+		return "not acknowledged, but it may still be written: " + cli.Describe(err)
+	}
+	return cli.Describe(err)
+}
 
 // replay produces those of the sources that exist, and gives their letters the status done. A failure affects only its own partition.
 func replay(ctx context.Context, c *client.Client, large *cli.LargeProducer, sources replaySources, target, done string) {
@@ -103,7 +116,7 @@ func replay(ctx context.Context, c *client.Client, large *cli.LargeProducer, sou
 				l := letters[result.Record]
 				l.Status, l.Message = done, ""
 				if result.Err != nil {
-					l.Status, l.Message = letterFailed, cli.Describe(result.Err)
+					l.Status, l.Message = letterFailed, describeReplayFailure(result.Err)
 				}
 			}
 			return ctx.Err()
