@@ -173,7 +173,7 @@ func (s *steadyCluster) compare(t *testing.T, follower string, table *Table) {
 		affected := rule == "isr" && follower != "healthy"
 		var allowance time.Duration
 		if !affected {
-			allowance = percentile(latencies["control"], 0.99)
+			allowance = max(percentile(latencies["control"], 0.99), producers[rule].sendDelayP99())
 		}
 		p99 := percentile(latencies[rule], 0.99)
 		table.Add(follower, rule, fine(p99), fmt.Sprintf("%.2f ms", reports[0].P99), fmt.Sprintf("%.2f ms", reports[1].P99), fine(allowance))
@@ -241,9 +241,10 @@ type steadyProducer struct {
 	done   sync.WaitGroup
 	setup  time.Duration // latency of the first record, which is not among latencies
 
-	mu        sync.Mutex
-	latencies []time.Duration
-	err       error
+	mu         sync.Mutex
+	latencies  []time.Duration
+	sendDelays []time.Duration // from the time that a record was due until the test gave it to the client
+	err        error
 }
 
 // producer creates a topic, and a client that has written one record to it, so that its connection is set up.
@@ -271,11 +272,13 @@ func (p *steadyProducer) start(t *testing.T, schedule []time.Duration) *steadyPr
 }
 
 func (p *steadyProducer) send(ctx context.Context, due time.Time) {
+	sendDelay := time.Since(due)
 	p.client.Produce(ctx, &kgo.Record{Topic: p.topic, Value: make([]byte, 100)}, func(_ *kgo.Record, err error) {
 		defer p.done.Done()
 		p.mu.Lock()
 		defer p.mu.Unlock()
 		p.latencies = append(p.latencies, time.Since(due))
+		p.sendDelays = append(p.sendDelays, sendDelay)
 		p.err = errors.Join(p.err, err)
 	})
 }
@@ -284,6 +287,14 @@ func (p *steadyProducer) acknowledged() int {
 	p.mu.Lock()
 	defer p.mu.Unlock()
 	return len(p.latencies)
+}
+
+// sendDelayP99 measures pauses of the test's own process. They are part of the producer's latency, but no leader can see them. A slow
+// leader adds nothing to this figure, because the client's buffer has room for all records of a run.
+func (p *steadyProducer) sendDelayP99() time.Duration {
+	p.mu.Lock()
+	defer p.mu.Unlock()
+	return percentile(slices.Sorted(slices.Values(p.sendDelays)), 0.99)
 }
 
 // wait returns the sorted latencies of all records.
