@@ -173,8 +173,9 @@ func (s *steadyCluster) compare(t *testing.T, follower string, table *Table) {
 		affected := rule == "isr" && follower != "healthy"
 		var allowance time.Duration
 		if !affected {
-			allowance = max(percentile(latencies["control"], 0.99), producers[rule].sendDelayP99())
+			allowance = percentile(latencies["control"], 0.99)
 		}
+		t.Logf("%s with a %s follower: the p99 of the test's own send delay is %s", rule, follower, fine(producers[rule].sendDelayP99()))
 		p99 := percentile(latencies[rule], 0.99)
 		table.Add(follower, rule, fine(p99), fmt.Sprintf("%.2f ms", reports[0].P99), fmt.Sprintf("%.2f ms", reports[1].P99), fine(allowance))
 		for _, got := range reports {
