@@ -3,6 +3,7 @@ package e2e
 import (
 	"context"
 	"crypto/rand"
+	"encoding/base64"
 	"errors"
 	"fmt"
 	"slices"
@@ -11,6 +12,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kerr"
 
 	"cordwood/integration/harness"
 	"cordwood/transport/client"
@@ -52,6 +54,28 @@ func (c *Cluster) AwaitTopic(topic string) {
 	c.t.Helper()
 	for _, n := range c.Answering() {
 		AwaitPartitions(c.t, n, topic, 30*time.Second, "the topic", func(client.Partition) bool { return true })
+	}
+}
+
+// DeleteTopic deletes a topic, and waits until every node that responds has applied the deletion. It compares topic IDs, because a
+// running client may create a topic of the same name at once.
+func (c *Cluster) DeleteTopic(topic string) {
+	c.t.Helper()
+	deleted, err := c.KafkaAdmin().DeleteTopic(c.t.Context(), topic)
+	require.NoError(c.t, err)
+	require.NotZero(c.t, deleted.ID)
+	deletedID := base64.RawURLEncoding.EncodeToString(deleted.ID[:])
+	for _, n := range c.Answering() {
+		Await(c.t, 30*time.Second, fmt.Sprintf("the deletion of %s in the metadata of node %d", topic, n.ID), func() error {
+			view, err := fetchView(c.t.Context(), n, topic)
+			if errors.Is(err, kerr.UnknownTopicOrPartition) {
+				return nil
+			}
+			if err != nil {
+				return err
+			}
+			return Check(view.Topics[0].ID != deletedID, view.Topics[0])
+		})
 	}
 }
 
