@@ -86,7 +86,7 @@ func replayOptions(a *cli.App) []kgo.Opt {
 
 // describeReplayFailure explains why a record was not acknowledged.
 func describeReplayFailure(err error) string {
-	outcomeUnknown := errors.Is(err, kgo.ErrRecordTimeout) || errors.Is(err, context.Canceled)
+	outcomeUnknown := errors.Is(err, kgo.ErrRecordTimeout) || errors.Is(err, context.Canceled) || errors.Is(err, kgo.ErrClientClosed)
 	if outcomeUnknown {
 		return "not acknowledged, but it may still be written: " + cli.Describe(err)
 	}

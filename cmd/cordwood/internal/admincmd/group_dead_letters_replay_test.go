@@ -43,3 +43,10 @@ func TestReplayEndsIfAnAppendedRecordIsNeverAcknowledged(t *testing.T) {
 	require.Equal(t, letterFailed, letter.Status)
 	require.Contains(t, letter.Message, "not acknowledged, but it may still be written")
 }
+
+// An interrupt closes the producer of large records, whose request may have reached the leader by then.
+func TestReplayFailureSaysWhetherTheOutcomeIsUnknown(t *testing.T) {
+	t.Parallel()
+	require.Contains(t, describeReplayFailure(kgo.ErrClientClosed), "may still be written")
+	require.Equal(t, cli.Describe(kerr.MessageTooLarge), describeReplayFailure(kerr.MessageTooLarge))
+}
