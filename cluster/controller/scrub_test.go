@@ -58,3 +58,26 @@ func TestScrubReplacesASnapshotAndReportsAnEntry(t *testing.T) {
 	flipInPlace(t, filepath.Join(dir, raftstore.File), "recognizable")
 	require.Regexp(t, `raft.db: .* entry \d+ fails its checksum`, scrub(0))
 }
+
+func TestStartSkipsASnapshotWithDamagedVoters(t *testing.T) {
+	t.Parallel()
+	tc := newTestCluster(t, 1, nil)
+	c := tc.nodes[1].start()
+	b := tc.broker(1)
+	b.run()
+	tc.awaitAlive(b)
+	tc.createTopic("orders", 1, 1)
+	require.NoError(t, c.node.raft.Snapshot().Error())
+	snapshots, err := c.node.snapshots.List()
+	require.NoError(t, err)
+	tc.nodes[1].stop()
+	flipInPlace(t, filepath.Join(raftFiles(c.opt.DataDir), "snapshots", snapshots[0].ID, "meta.json"), string(c.node.id))
+
+	c = tc.nodes[1].start()
+	tc.awaitVoters(1)
+	require.NotNil(t, c.Image().Topic("orders"))
+	rebuilt, damage, err := c.ScrubFiles(t.Context())
+	require.NoError(t, err)
+	require.Empty(t, damage)
+	require.Equal(t, 1, rebuilt)
+}

@@ -129,6 +129,9 @@ func scrubSnapshot(dir string) error {
 	if json.Unmarshal(text.Bytes(), &meta) != nil || meta.ID != id || !strings.HasPrefix(id, fmt.Sprintf("%d-%d-", meta.Term, meta.Index)) {
 		return Damagedf("meta.json does not describe this snapshot")
 	}
+	if err := checkMeta(&meta.SnapshotMeta); err != nil {
+		return err
+	}
 	sum := crc64.New(crc64.MakeTable(crc64.ECMA))
 	size, err := copyUncached(sum, filepath.Join(dir, "state.bin"), meta.Size+1)
 	if err != nil {
