@@ -1,6 +1,7 @@
 package admincmd
 
 import (
+	"io"
 	"testing"
 	"time"
 
@@ -19,7 +20,7 @@ func TestReplayEndsIfAnAppendedRecordIsNeverAcknowledged(t *testing.T) {
 	fake, err := kfake.NewCluster(kfake.NumBrokers(1), kfake.SeedTopics(1, "jobs", "retry"))
 	require.NoError(t, err)
 	defer fake.Close()
-	app := &cli.App{Brokers: fake.ListenAddrs(), Timeout: 5 * time.Second}
+	app := &cli.App{Brokers: fake.ListenAddrs(), Timeout: 5 * time.Second, Err: io.Discard}
 	c, err := app.Connect(t.Context(), replayOptions(app)...)
 	require.NoError(t, err)
 	defer c.Close()
