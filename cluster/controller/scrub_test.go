@@ -59,9 +59,8 @@ func TestScrubReplacesASnapshotAndReportsAnEntry(t *testing.T) {
 	require.Regexp(t, `raft.db: .* entry \d+ fails its checksum`, scrub(0))
 }
 
-func TestStartSkipsASnapshotWithDamagedVoters(t *testing.T) {
-	t.Parallel()
-	tc := newTestCluster(t, 1, nil)
+// stopAndDamageVoters lets node 1 create the topic orders and a snapshot. It then stops the node, and changes its ID in that snapshot.
+func stopAndDamageVoters(t *testing.T, tc *testCluster) {
 	c := tc.nodes[1].start()
 	b := tc.broker(1)
 	b.run()
@@ -72,12 +71,31 @@ func TestStartSkipsASnapshotWithDamagedVoters(t *testing.T) {
 	require.NoError(t, err)
 	tc.nodes[1].stop()
 	flipInPlace(t, filepath.Join(raftFiles(c.opt.DataDir), "snapshots", snapshots[0].ID, "meta.json"), string(c.node.id))
+}
 
-	c = tc.nodes[1].start()
+func TestStartSkipsASnapshotWithDamagedVoters(t *testing.T) {
+	t.Parallel()
+	tc := newTestCluster(t, 1, nil)
+	stopAndDamageVoters(t, tc)
+
+	c := tc.nodes[1].start()
 	tc.awaitVoters(1)
 	require.NotNil(t, c.Image().Topic("orders"))
 	rebuilt, damage, err := c.ScrubFiles(t.Context())
 	require.NoError(t, err)
 	require.Empty(t, damage)
 	require.Equal(t, 1, rebuilt)
+}
+
+func TestStartFailsIfTheLogCannotReplaceASnapshotWithDamagedVoters(t *testing.T) {
+	t.Parallel()
+	tc := newTestCluster(t, 1, func(o *Options) { o.TrailingLogs = 1 })
+	stopAndDamageVoters(t, tc)
+
+	c, err := New(tc.nodes[1].options())
+	if err == nil {
+		err = c.Start(t.Context())
+		require.NoError(t, c.Close())
+	}
+	require.ErrorContains(t, err, "cordwood node reset --keep-partitions")
 }
