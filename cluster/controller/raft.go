@@ -64,6 +64,9 @@ func openStore(opt *Options, onFatal func(error)) (n *node, hasState bool, err e
 	}
 	n = &node{id: serverID(opt.NodeID, opt.DirectoryID), bolt: bolt, snapshots: snapshots, leading: make(chan bool, 64)}
 	n.store = raftstore.New(bolt, onFatal, opt.FreeReserve)
+	if err := snapshots.CheckNewest(n.store); err != nil {
+		return nil, false, errors.Join(withResetAdvice(err), bolt.Close())
+	}
 	n.store.KeepHeadroom(path, opt.Headroom, opt.Logger)
 	hasState, err = raft.HasExistingState(n.store, n.store, snapshots)
 	if err != nil {

@@ -92,10 +92,47 @@ func TestStartFailsIfTheLogCannotReplaceASnapshotWithDamagedVoters(t *testing.T)
 	tc := newTestCluster(t, 1, func(o *Options) { o.TrailingLogs = 1 })
 	stopAndDamageVoters(t, tc)
 
-	c, err := New(tc.nodes[1].options())
-	if err == nil {
-		err = c.Start(t.Context())
-		require.NoError(t, c.Close())
+	require.ErrorContains(t, tryStart(t, tc.nodes[1].options()), "cordwood node reset --keep-partitions")
+}
+
+// tryStart starts and closes a controller, and returns the error of the start.
+func tryStart(t *testing.T, opt Options) error {
+	c, err := New(opt)
+	require.NoError(t, err)
+	err = c.Start(t.Context())
+	require.NoError(t, c.Close())
+	return err
+}
+
+// A recovery empties the log. The older snapshot is intact, but it lacks a topic and has the voters from before the recovery.
+func TestStartFailsIfTheLogEndsBeforeADamagedSnapshot(t *testing.T) {
+	t.Parallel()
+	for file, text := range map[string]string{"meta.json": "Servers", "state.bin": "orders"} {
+		t.Run(file, func(t *testing.T) {
+			t.Parallel()
+			tc := newTestCluster(t, 1, nil)
+			c := tc.nodes[1].start()
+			b := tc.broker(1)
+			b.run()
+			tc.awaitAlive(b)
+			require.NoError(t, c.node.raft.Snapshot().Error())
+			tc.createTopic("orders", 1, 1)
+			tc.nodes[1].stop()
+			recovery, err := PlanRecovery(c.opt.DataDir, c.opt.NodeID, c.opt.DirectoryID)
+			require.NoError(t, err)
+			require.NoError(t, recovery.Commit())
+			image, err := StoredImage(c.opt.DataDir)
+			require.NoError(t, err)
+			require.NotNil(t, image.Topic("orders"))
+			snapshots, err := c.node.snapshots.List()
+			require.NoError(t, err)
+			flipInPlace(t, filepath.Join(raftFiles(c.opt.DataDir), "snapshots", snapshots[0].ID, file), text)
+
+			_, err = StoredImage(c.opt.DataDir)
+			require.ErrorIs(t, err, raftstore.ErrDamaged)
+			err = tryStart(t, tc.nodes[1].options())
+			require.ErrorIs(t, err, raftstore.ErrDamaged)
+			require.ErrorContains(t, err, snapshots[0].ID)
+		})
 	}
-	require.ErrorContains(t, err, "cordwood node reset --keep-partitions")
 }

@@ -45,6 +45,9 @@ func StoredImage(dataDir string) (image *metadata.Image, err error) {
 		return nil, err
 	}
 	n := &node{store: raftstore.New(bolt, func(error) {}, nil), snapshots: snapshots}
+	if err := snapshots.CheckNewest(n.store); err != nil {
+		return nil, err
+	}
 	return n.replayUntilLevel(math.MaxInt32)
 }
 

@@ -58,7 +58,8 @@ func (s Snapshots) logDamaged() error {
 }
 
 // List implements raft.SnapshotStore. It omits a snapshot whose meta.json is damaged, as the library does if it cannot parse that file.
-// Raft then replays its log from an older snapshot or from the beginning, and fails to start if the log has a gap.
+// Raft then replays its log from an older snapshot or from the beginning, and fails to start if the log has a gap. CheckNewest
+// detects a log that ends too early.
 func (s Snapshots) List() ([]*raft.SnapshotMeta, error) {
 	all, err := s.FileSnapshotStore.List()
 	if err != nil {
