@@ -84,13 +84,15 @@ func replayOptions(a *cli.App) []kgo.Opt {
 	return []kgo.Opt{kgo.RecordDeliveryTimeout(max(a.Timeout, time.Second)), kgo.AllowIdempotentProduceCancellation()}
 }
 
-// describeReplayFailure explains why a record was not acknowledged.
+// describeReplayFailure explains why a record was not acknowledged. Only a broker's final rejection is definite: the producer
+// reports a record that has timed out with its last error, which may be a retriable one or one of the network.
 func describeReplayFailure(err error) string {
-	outcomeUnknown := errors.Is(err, kgo.ErrRecordTimeout) || errors.Is(err, context.Canceled) || errors.Is(err, kgo.ErrClientClosed)
-	if outcomeUnknown {
-		return "not acknowledged, but it may still be written: " + cli.Describe(err)
+	var brokerError *kerr.Error
+	rejected := errors.As(err, &brokerError) && !brokerError.Retriable && !errors.Is(err, kgo.ErrRecordTimeout)
+	if rejected {
+		return cli.Describe(err)
 	}
-	return cli.Describe(err)
+	return "not acknowledged, but it may still be written: " + cli.Describe(err)
 }
 
 // replay produces those of the sources that exist, and gives their letters the status done. A failure affects only its own partition.

@@ -48,6 +48,8 @@ func TestReplayEndsIfAnAppendedRecordIsNeverAcknowledged(t *testing.T) {
 // An interrupt closes the producer of large records, whose request may have reached the leader by then.
 func TestReplayFailureSaysWhetherTheOutcomeIsUnknown(t *testing.T) {
 	t.Parallel()
-	require.Contains(t, describeReplayFailure(kgo.ErrClientClosed), "may still be written")
+	for _, err := range []error{kgo.ErrClientClosed, kerr.LeaderNotAvailable, io.EOF} {
+		require.Contains(t, describeReplayFailure(err), "may still be written")
+	}
 	require.Equal(t, cli.Describe(kerr.MessageTooLarge), describeReplayFailure(kerr.MessageTooLarge))
 }
