@@ -31,6 +31,14 @@ func localSegments(t *testing.T, n *harness.Node, topic string) (names []string)
 
 func segmentName(base int64) string { return fmt.Sprintf("%020d.log", base) }
 
+// awaitOnlySegment waits until every node has just the segment that begins at base. awaitRemoteOnly waits for the leader alone.
+func (c *tieredCluster) awaitOnlySegment(topic string, base int64) {
+	c.t.Helper()
+	for _, n := range c.Nodes {
+		e2e.AwaitEqual(c.t, []string{segmentName(base)}, func() []string { return localSegments(c.t, n, topic) })
+	}
+}
+
 // elect makes a node lead partition 0.
 func (c *tieredCluster) elect(topic string, n *harness.Node, flags ...string) {
 	c.t.Helper()
@@ -155,9 +163,7 @@ func TestTierIsEnabledAndDisabledOnALiveTopic(t *testing.T) {
 	c.DeleteRecords("orders", 0, 1)
 	c.AlterConfig("orders", "remote.storage.enable", "true")
 	c.fill("orders", "d")
-	for _, n := range c.Nodes {
-		e2e.AwaitEqual(t, []string{segmentName(4)}, func() []string { return localSegments(t, n, "orders") })
-	}
+	c.awaitOnlySegment("orders", 4)
 	require.Equal(t, []string{"1:b", "2:c", "3:d"}, c.CommittedValues("orders"))
 	c.AlterConfig("orders", "local.retention.ms", "-2")
 	c.AwaitMetadata()
@@ -194,9 +200,7 @@ func TestTierOutlivesEveryDisk(t *testing.T) {
 			batch = append(batch, &kgo.Record{Topic: "orders", Value: append(fmt.Appendf(nil, "%020d", len(want)-1), padding...)})
 		}
 		require.NoError(t, producer.ProduceSync(t.Context(), batch...).FirstErr())
-		for _, n := range c.Nodes {
-			e2e.AwaitEqual(t, []string{segmentName(int64(len(want)))}, func() []string { return localSegments(t, n, "orders") })
-		}
+		c.awaitOnlySegment("orders", int64(len(want)))
 	}
 	for _, n := range c.Nodes {
 		e2e.StopNodes(t, n)

@@ -126,6 +126,7 @@ func TestTierResumesUploadsAfterAPauseAndAfterDisabling(t *testing.T) {
 	c.awaitRemoteOnly("orders", 0, 4)
 	require.Equal(t, []string{"2:c", "3:d"}, c.CommittedValues("orders"))
 
+	c.awaitOnlySegment("orders", 4) // disabling keeps what any replica has
 	old := c.storedKeys(".object")
 	alter("-c remote.storage.enable=false")
 	c.Send("orders", 0, "e")
