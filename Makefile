@@ -353,11 +353,11 @@ sim-mutants: ## drop each safety check in turn; the simulation must notice (BUDG
 
 .PHONY: wal-crashes
 wal-crashes: ## crash at every disk call of 100 random histories with a write-ahead log (FROM=seed)
-	go test ./logstore -run TestWAL_NoCrash -count 1 -timeout 2h -wal-seeds 100 -wal-from $(FROM)
+	go test ./logstore -run TestWAL_NoCrash -count 1 -timeout 1h -wal-seeds 100 -wal-from $(FROM)
 
 .PHONY: logstore-seeds
 logstore-seeds: ## run the tests of logstore with all their seeds; make test runs a quarter of the slowest
-	go test ./logstore -vet=off -count 1 -timeout 2h -all-seeds
+	go test ./logstore -vet=off -count 1 -timeout 1h -all-seeds
 
 .PHONY: wal-mutants
 wal-mutants: ## drop each rule of the write-ahead log in turn; the tests of logstore must notice (SAMPLE=n FROM=seed)
