@@ -19,6 +19,8 @@ type diskState struct {
 	total   atomic.Int64
 	needed  atomic.Int64 // see SpaceNeeded
 
+	reported atomic.Pointer[Space] // see Dir.Space; set before OpenDir returns
+
 	// See checkInternalSpace.
 	internalStop  atomic.Int64 // half of the space that was free when the disk became low or full
 	internalBytes atomic.Int64 // written since then
@@ -40,6 +42,16 @@ const (
 	fullMargin    = 1 << 20
 	emptyLogBytes = 32 << 10
 )
+
+// Space is the state of a disk at one moment, for reports that compare its fields.
+type Space struct {
+	Free, Total int64 // bytes; -1 if unknown
+	Needed      int64 // see SpaceNeeded
+	Full        bool  // clients' records are rejected
+}
+
+// Space returns the state after the last completed measurement. State and SpaceNeeded may each see a different one.
+func (d *Dir) Space() Space { return *d.state.reported.Load() }
 
 // State returns free and total bytes of the disk (-1 if unknown), and whether the directory failed or is full.
 func (d *Dir) State() (free, total int64, offline, full bool) {
@@ -188,8 +200,15 @@ func (d *Dir) markOffline(err error) error {
 	return fmt.Errorf("%w: %w", record.ErrDirOffline, err)
 }
 
-// readUsage updates the free and total bytes, and SpaceNeeded. It returns the free bytes, or -1 if they are unknown.
+// readUsage measures the disk and reports the result through Space. It returns the free bytes, or -1 if they are unknown.
 func (d *Dir) readUsage() int64 {
+	space := d.measureSpace()
+	d.state.reported.Store(&space)
+	return space.Free
+}
+
+// measureSpace updates the free and total bytes, and SpaceNeeded.
+func (d *Dir) measureSpace() Space {
 	free, total, err := d.fs.Usage(d.path)
 	if err != nil {
 		free, total = -1, -1
@@ -197,37 +216,44 @@ func (d *Dir) readUsage() int64 {
 	d.state.free.Store(free)
 	d.state.total.Store(total)
 	needed := d.opt.DiskStop
-	if d.state.full.Load() {
+	full := d.state.full.Load()
+	if full {
 		needed = max(needed, fullMargin) + d.missingReserve()
 	}
 	d.state.needed.Store(needed)
-	return free
+	return Space{Free: free, Total: total, Needed: needed, Full: full || d.isLow(free)}
 }
+
+func (d *Dir) isLow(free int64) bool { return free >= 0 && free < d.opt.DiskStop }
 
 // checkUsage reads the disk's usage and updates the directory's states. The caller holds filesMu.
 func (d *Dir) checkUsage(now time.Time) {
-	if now.Sub(d.usageCheckedAt) < usageInterval {
+	if d.state.reported.Load() != nil && now.Sub(d.usageCheckedAt) < usageInterval {
 		return
 	}
 	d.usageCheckedAt = now
 	d.state.exhausted.Store(false)
-	free := d.readUsage()
-	known := free >= 0
-	low := known && free < d.opt.DiskStop
+	space := d.measureSpace()
+	free := space.Free
+	low := d.isLow(free)
 	if low && !d.state.low.Load() {
 		d.state.beginShortage()
 	}
 	switch changed := d.state.low.CompareAndSwap(!low, low); {
 	case changed && low:
 		d.logger.Warn("disk nearly full: rejecting produce requests", "dir", d.path, "free", free, "minimum", d.opt.DiskStop)
-	case changed:
+	case changed && !d.state.full.Load(): // the free space of a full disk may be its released reserve
 		d.logger.Info("enough free disk space again: accepting produce requests", "dir", d.path, "free", free, "minimum", d.opt.DiskStop)
 	}
-	switch {
-	case d.state.reserveLent.Load():
-	case d.state.full.Load():
+	lent := d.state.reserveLent.Load()
+	if !lent && d.state.full.Load() {
 		d.refillReserve(free)
-	case known && free < min(fullMargin, d.lastReserve()): // a node that rejects writes would never see one fail
+		d.readUsage() // only now: a full disk with enough free space would be reported as a lack of inodes or quota
+		return
+	}
+	d.state.reported.Store(&space)
+	filled := free >= 0 && free < min(fullMargin, d.lastReserve())
+	if !lent && filled { // a node that rejects writes would never see one fail
 		d.markFull(syscall.ENOSPC)
 	}
 }

@@ -3,6 +3,9 @@ package logstore
 import (
 	"bytes"
 	"compress/flate"
+	"io/fs"
+	"log/slog"
+	"slices"
 	"testing"
 	"time"
 
@@ -176,4 +179,48 @@ func TestReserveCannotBeCompressed(t *testing.T) {
 	require.NoError(t, w.Close())
 	require.GreaterOrEqual(t, compressed.Len(), sharedDiskReserve)
 	require.NotEqual(t, reserve[:chunkSize], reserve[chunkSize:2*chunkSize], "nor deduplicated")
+}
+
+// observedFS calls observe before the file system calls that separate the steps of a measurement.
+type observedFS struct {
+	vfs.FS
+	observe func()
+}
+
+func (o observedFS) Stat(name string) (fs.FileInfo, error) {
+	o.observe()
+	return o.FS.Stat(name)
+}
+
+func (o observedFS) Usage(name string) (free, total int64, err error) {
+	o.observe()
+	return o.FS.Usage(name)
+}
+
+// A full disk with more free bytes than it needs is reported as a lack of inodes or quota, so no state in between may look like that.
+func TestSpaceIsConsistentWhileADiskFillsAndEmpties(t *testing.T) {
+	const released = sharedDiskReserve / 8 * 7
+	d := newSharedDisk(t)
+	var logged bytes.Buffer
+	d.logger = slog.New(slog.NewTextHandler(&logged, nil))
+	d.opt.DiskStop = 1 << 20 // less than the reserve releases
+	d.leave(8 << 20)
+	d.tick()
+	var seen []Space
+	d.fs = observedFS{FS: d.fs, observe: func() { seen = append(seen, d.Space()) }}
+
+	d.leave(0)
+	d.tick()
+	d.tick()
+	require.NotContains(t, logged.String(), "accepting")
+	d.leave(8 << 20)
+	d.tick()
+	d.tick()
+	require.Contains(t, logged.String(), "accepting")
+	require.Equal(t, []Space{
+		{Free: 8 << 20, Total: 16 << 20, Needed: 1 << 20},
+		{Free: 0, Total: 16 << 20, Needed: 1 << 20, Full: true},
+		{Free: released, Total: 16 << 20, Needed: 1<<20 + released, Full: true},
+		{Free: 8<<20 - released, Total: 16 << 20, Needed: 1 << 20},
+	}, slices.Compact(seen))
 }

@@ -15,14 +15,13 @@ import (
 	"cordwood/transport/dialect"
 )
 
-// facts returns the status of this process and its disk for health checks.
+// facts returns the status of this process and its disk for health checks. DescribeLogDirs adds DiskFull and DiskNeeds.
 func (b *Broker) facts() dialect.NodeFacts {
 	f := dialect.NodeFacts{
 		Now: b.localWall().UnixMicro(), Up: time.Since(b.begun).Milliseconds(), Files: openDescriptors(), FilesMax: descriptorLimit(),
-		DiskStop: b.cfg.Storage.DiskStop.Int64(), DiskFull: b.replicas.DiskFull(), Drained: b.session.drainedByOperator.Load(),
+		DiskStop: b.cfg.Storage.DiskStop.Int64(), Drained: b.session.drainedByOperator.Load(),
 	}
 	f.Stopping = b.stopping()
-	f.DiskNeeds = b.dir.SpaceNeeded()
 	image := b.controller.Image()
 	f.Losses = b.history.RecentLosses(image, b.wall())
 	f.LostHistory = b.lostHistory()

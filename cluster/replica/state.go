@@ -110,8 +110,11 @@ func millis(t time.Time) int64 {
 
 // Dirs describes the log directory.
 func (m *Manager) Dirs() []partition.DirState {
-	free, total, offline, full := m.opt.Dir.State()
-	return []partition.DirState{{Path: m.opt.Dir.Path(), Free: free, Total: total, Offline: offline, Full: full}}
+	_, _, offline, _ := m.opt.Dir.State()
+	space := m.opt.Dir.Space()
+	return []partition.DirState{{
+		Path: m.opt.Dir.Path(), Free: space.Free, Total: space.Total, Needed: &space.Needed, Full: space.Full, Offline: offline,
+	}}
 }
 
 // DiskFull reports whether the log directory rejects produce requests for lack of space.

@@ -290,6 +290,7 @@ type DirState struct {
 	Free, Total int64 // bytes; -1 unknown
 	Offline     bool
 	Full        bool
+	Needed      *int64 // free bytes that accepting records requires, measured together with Free and Full; nil if unknown
 }
 
 // ActiveProducer is one producer of DescribeProducers.

@@ -56,7 +56,8 @@ func (h *Handlers) describeLogDirs(r *transport.Request, req *kmsg.DescribeLogDi
 		topics = append(topics, t)
 	}
 	slices.SortFunc(topics, func(a, b kmsg.DescribeLogDirsResponseDirTopic) int { return strings.Compare(a.Topic, b.Topic) })
-	for _, d := range h.Replicas.Dirs() {
+	dirs := h.Replicas.Dirs()
+	for _, d := range dirs {
 		x := kmsg.NewDescribeLogDirsResponseDir()
 		x.Dir, x.TotalBytes, x.UsableBytes = d.Path, d.Total, d.Free
 		if d.Offline {
@@ -68,6 +69,10 @@ func (h *Handlers) describeLogDirs(r *transport.Request, req *kmsg.DescribeLogDi
 	}
 	if _, wanted := dialect.Field(&req.UnknownTags, dialect.TagNodeFacts); wanted && h.Node.Facts != nil {
 		facts := h.Node.Facts()
+		if len(dirs) == 1 && dirs[0].Needed != nil { // clients compare these with UsableBytes, so all come from one measurement
+			facts.DiskFull = dirs[0].Full
+			facts.DiskNeeds = *dirs[0].Needed
+		}
 		facts.Transactions = h.authorizedTransactions(r, facts.Transactions)
 		facts.DeadLetters = h.authorizedDeadLetters(r, facts.DeadLetters)
 		facts.Damage = h.authorizedDamage(r, facts.Damage)
