@@ -33,8 +33,6 @@ var reasons = []reason{
 	metadataMinAge("kill-slow", "isr", 9*time.Second),
 	metadataMinAge("kill-slow", "quorum", 9*time.Second),
 	metadataMinAge("kill-slow", scenarios.Transactions, 13*time.Second),
-	topicScans("isr"),
-	topicScans("quorum"),
 }
 
 // metadataMinAge accepts the usual wait of franz-go after a kill, even if the baseline's client happened to avoid it.
@@ -45,17 +43,6 @@ var reasons = []reason{
 func metadataMinAge(event, subject string, upTo time.Duration) reason {
 	return reason{baseline: "cordwood-daf41ee1", event: event, stream: scenarios.Stream{Client: scenarios.Franz, Subject: subject}, upTo: upTo,
 		why: "franz-go waits for its MetadataMinAge, unless its first metadata request happens to go to the killed node"}
-}
-
-// topicScans accepts the usual wait of librdkafka after a kill, even if the baseline's client happened to avoid it.
-//
-// librdkafka also refreshes its metadata before the election, and then whenever it scans its topics, once a second. The response that
-// names the new leaders no longer lists the killed node. As the client drops that node, it often forgets the leaders of the partitions
-// that it has not moved yet, and needs a second scan. So the phase of a timer and a race between the client's threads decide between no
-// wait and two seconds. The rest of upTo is for the election and the delivery. The Java client still shows an election that is slower.
-func topicScans(subject string) reason {
-	return reason{baseline: "cordwood-daf41ee1", event: "kill", stream: scenarios.Stream{Client: "librdkafka", Subject: subject},
-		upTo: 2750 * time.Millisecond, why: "librdkafka waits for up to two of its topic scans, which are a second apart"}
 }
 
 func hasRegressed(wait, baseline time.Duration) bool {
