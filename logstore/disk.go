@@ -202,9 +202,18 @@ func (d *Dir) markOffline(err error) error {
 
 // readUsage measures the disk and reports the result through Space. It returns the free bytes, or -1 if they are unknown.
 func (d *Dir) readUsage() int64 {
-	space := d.measureSpace()
-	d.state.reported.Store(&space)
-	return space.Free
+	previous := d.state.reported.Load()
+	return d.publishSpace(previous, d.measureSpace()).Free
+}
+
+// publishSpace replaces previous, which Space returned before the measurement began. If another goroutine has published meanwhile, either
+// measurement may be the older one, so it measures again. That is rare: only the periodic check and a change of the reserve publish.
+func (d *Dir) publishSpace(previous *Space, space Space) Space {
+	for !d.state.reported.CompareAndSwap(previous, &space) {
+		previous = d.state.reported.Load()
+		space = d.measureSpace()
+	}
+	return space
 }
 
 // measureSpace updates the free and total bytes, and SpaceNeeded.
@@ -228,7 +237,8 @@ func (d *Dir) isLow(free int64) bool { return free >= 0 && free < d.opt.DiskStop
 
 // checkUsage reads the disk's usage and updates the directory's states. The caller holds filesMu.
 func (d *Dir) checkUsage(now time.Time) {
-	if d.state.reported.Load() != nil && now.Sub(d.usageCheckedAt) < usageInterval {
+	previous := d.state.reported.Load()
+	if previous != nil && now.Sub(d.usageCheckedAt) < usageInterval {
 		return
 	}
 	d.usageCheckedAt = now
@@ -251,7 +261,7 @@ func (d *Dir) checkUsage(now time.Time) {
 		d.readUsage() // only now: a full disk with enough free space would be reported as a lack of inodes or quota
 		return
 	}
-	d.state.reported.Store(&space)
+	d.publishSpace(previous, space)
 	filled := free >= 0 && free < min(fullMargin, d.lastReserve())
 	if !lent && filled { // a node that rejects writes would never see one fail
 		d.markFull(syscall.ENOSPC)

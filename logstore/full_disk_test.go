@@ -224,3 +224,44 @@ func TestSpaceIsConsistentWhileADiskFillsAndEmpties(t *testing.T) {
 		{Free: 8<<20 - released, Total: 16 << 20, Needed: 1 << 20},
 	}, slices.Compact(seen))
 }
+
+// observedLog calls a function for every line that is logged.
+type observedLog func()
+
+func (observe observedLog) Write(line []byte) (int, error) {
+	observe()
+	return len(line), nil
+}
+
+func TestOlderMeasurementDoesNotHideAFullDisk(t *testing.T) {
+	d := newSharedDisk(t)
+	d.opt.DiskStop = 4 << 20
+	d.leave(2 << 20)
+	d.tick()
+	d.state.reserveLent.Store(true) // so that the check does not go on to restore the reserve
+	// The periodic check logs the end of the shortage after it has measured the disk, and before it publishes the result.
+	d.logger = slog.New(slog.NewTextHandler(observedLog(func() {
+		d.logger = slog.New(slog.DiscardHandler)
+		d.FreeReserve()
+	}), nil))
+	d.leave(8 << 20)
+	d.tick()
+	require.Equal(t, Space{Free: 8<<20 + sharedDiskReserve, Total: 16 << 20, Needed: 4<<20 + sharedDiskReserve, Full: true}, d.Space())
+}
+
+func TestRestoredReserveBelowDiskStopIsNotLoggedAsAccepting(t *testing.T) {
+	d := newSharedDisk(t)
+	var logged bytes.Buffer
+	d.logger = slog.New(slog.NewTextHandler(&logged, nil))
+	d.opt.DiskStop = 7 << 20
+	d.leave(0)
+	d.tick()
+	d.leave(8 << 20) // above DiskStop only until the reserve is restored
+	d.tick()
+	require.Zero(t, d.missingReserve())
+	require.NotContains(t, logged.String(), "accepting")
+	d.tick()
+	d.leave(8 << 20)
+	d.tick()
+	require.Contains(t, logged.String(), "accepting")
+}

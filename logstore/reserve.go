@@ -161,9 +161,13 @@ func (d *Dir) refillReserve(free int64) {
 		_ = d.handleError(err)
 		return
 	}
-	if d.missingReserve() == 0 {
-		d.state.full.Store(false)
-		d.logger.Info("disk space is available again: accepting appends", "dir", d.path, "free", d.readUsage())
+	if d.missingReserve() > 0 {
+		return
+	}
+	d.state.full.Store(false)
+	free = d.readUsage()
+	if !d.isLow(free) { // otherwise checkUsage logs when produce requests are accepted
+		d.logger.Info("disk space is available again: accepting appends", "dir", d.path, "free", free)
 	}
 }
 
