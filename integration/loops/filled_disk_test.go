@@ -30,9 +30,12 @@ func startOnSmallDisks(t *testing.T, nodes int) *e2e.Cluster {
 	return c
 }
 
-// fillDisk takes all free space of a node's volume, as another program would.
+// fillDisk takes all free space of a node's volume, as another program would. The node is frozen meanwhile: otherwise it might release its
+// reserve just before the last write, and lose that space too.
 func fillDisk(t *testing.T, n *harness.Node) {
 	t.Helper()
+	require.NoError(t, n.Pause())
+	defer func() { require.NoError(t, n.Resume()) }()
 	f, err := os.OpenFile(filepath.Join(n.DataDir(), "filler"), os.O_CREATE|os.O_APPEND|os.O_WRONLY, 0o600)
 	require.NoError(t, err)
 	for chunk := make([]byte, 64<<10); err == nil; {
