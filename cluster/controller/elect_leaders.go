@@ -6,6 +6,7 @@ import (
 	"fmt"
 	"maps"
 	"slices"
+	"time"
 
 	"cordwood/fsm/control"
 	"cordwood/fsm/metadata"
@@ -65,8 +66,42 @@ type electionRequest struct {
 // one.
 const transferRounds = 3
 
+// rejoinTimeout is how long a request waits for a target that has missed its election to be in sync again.
+const rejoinTimeout = 3 * time.Second
+
 // move makes the target of every partition its leader, by the partition's commit rule.
+//
+// A quorum election waits only briefly for its target's report, because the partition has no leader meanwhile. One stall of the target
+// is enough to miss it. So such a target gets a second election, once it has shown that it works by rejoining the ISR.
 func (e *electionRequest) move(ctx context.Context, partitions []record.PartitionID) {
+	moves := e.attemptMoves(ctx, partitions)
+	maps.DeleteFunc(moves, func(id record.PartitionID, m *control.Move) bool {
+		missed := errors.Is(e.out[id], metadata.ErrNotEligible)
+		return !missed || !e.reconciler.retriable(m)
+	})
+	e.attemptMoves(ctx, e.awaitTargetsInSync(ctx, moves))
+}
+
+// awaitTargetsInSync returns the partitions whose targets are in sync, once all are or after rejoinTimeout.
+func (e *electionRequest) awaitTargetsInSync(ctx context.Context, moves map[record.PartitionID]*control.Move) []record.PartitionID {
+	ctx, cancel := context.WithTimeout(ctx, rejoinTimeout)
+	defer cancel()
+	for {
+		image := e.c.Image()
+		var inSync []record.PartitionID
+		for id, m := range moves {
+			if p := image.Partition(id); p != nil && slices.Contains(p.ISR, m.Target) {
+				inSync = append(inSync, id)
+			}
+		}
+		if len(inSync) == len(moves) || e.c.WaitIndex(ctx, image.Index()+1) != nil {
+			return inSync
+		}
+	}
+}
+
+// attemptMoves records the outcome of one election for each partition in out. It returns the moves under the quorum rule.
+func (e *electionRequest) attemptMoves(ctx context.Context, partitions []record.PartitionID) map[record.PartitionID]*control.Move {
 	begun := map[record.PartitionID]*control.Move{}
 	propose := func(proposals []*control.Proposal) { e.propose(proposals, begun) }
 	for batch := range slices.Chunk(partitions, control.MaxTransfers) {
@@ -84,6 +119,7 @@ func (e *electionRequest) move(ctx context.Context, partitions []record.Partitio
 		}
 	}
 	e.awaitMoves(ctx, begun)
+	return begun
 }
 
 // propose records the outcome of each election in out, and adds the moves that have begun under the quorum rule to begun.
@@ -201,6 +237,12 @@ func (k *reconciler) missed(m *control.Move) string {
 	k.mu.Lock()
 	defer k.mu.Unlock()
 	return m.Missed()
+}
+
+func (k *reconciler) retriable(m *control.Move) bool {
+	k.mu.Lock()
+	defer k.mu.Unlock()
+	return m.Retriable()
 }
 
 func (k *reconciler) waitingWhy(id record.PartitionID) string {

@@ -38,6 +38,9 @@ type Move struct {
 	until      time.Time     // deadline for reports from the target and a majority; zero until the epoch begins
 	cause      cause
 	missReason string // why the target was not elected
+
+	targetWasReady bool // the leader has reported that the target had its whole log
+	timedOut       bool // the election was planned after the deadline for reports
 }
 
 // Start is a request to move a partition's leadership. Under the quorum rule it begins a Move; under the ISR rule it is one election.
@@ -179,6 +182,9 @@ func (m *Move) Missed() string {
 	return "its election was superseded by another one"
 }
 
+// Retriable reports whether a move that missed its target did so only because a report was late.
+func (m *Move) Retriable() bool { return m.targetWasReady && m.timedOut }
+
 // wait returns how long the move waits for reports.
 func (m *Move) wait() time.Duration {
 	return min(moveWait+m.travel, moveWaitMax).Round(time.Millisecond)
@@ -266,8 +272,10 @@ func (d *Reconciler) Begin(starts []Start, now time.Time) []*Proposal {
 	var byQuorum []Start
 	var moves []*Move
 	for _, s := range starts {
+		var ready bool
 		var readyPE *int32
 		if h := d.transfers[s.Partition]; h.prepares(s) {
+			ready = h.ready
 			readyPE = h.readyPE
 			s.Target = h.successors[0]
 		}
@@ -285,6 +293,7 @@ func (d *Reconciler) Begin(starts []Start, now time.Time) []*Proposal {
 		}
 		m := &Move{
 			Target: s.Target, epoch: s.LeaderEpoch + 1, proposedAt: now, travel: reportRoundTrips * d.roundTrip, cause: s.cause,
+			targetWasReady: ready,
 		}
 		d.moves[s.Partition] = m
 		byQuorum = append(byQuorum, s)

@@ -43,6 +43,7 @@ func (l *planner) electReported(p *metadata.Partition, e metadata.ReportedElecti
 			return
 		}
 		e, m.missReason = chosen, missed
+		m.timedOut = !l.now.Before(m.until)
 	}
 	e, awaitsFit := l.avoidUnfit(p, e, reports)
 	if awaitsFit {
