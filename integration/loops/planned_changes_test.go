@@ -3,6 +3,7 @@
 package loops
 
 import (
+	"fmt"
 	"slices"
 	"testing"
 	"time"
@@ -50,7 +51,8 @@ func changeLeadersByPlan(t *testing.T, opt harness.Options) {
 		for _, topic := range topics {
 			p := c.Partitions(topic)[0]
 			followers := slices.DeleteFunc(p.Replicas, func(id int32) bool { return id == p.Leader })
-			c.CLIf("partition elect %s/0 --to %d", topic, followers[0]).RequireExit(0)
+			elected := c.CLIf("partition elect %s/0 --to %d", topic, followers[0]).RequireExit(0)
+			require.Regexp(t, fmt.Sprintf(`%s/0 +%d `, topic, followers[0]), elected.Stdout)
 		}
 		settle()
 		drained := c.Leader("isr", 0)

@@ -92,12 +92,18 @@ func elect(ctx context.Context, a *cli.App, o *electOptions) error {
 	})
 }
 
-// leaderAfter polls a partition until its leader epoch changes or PropagationTimeout expires: the responding node's metadata may lag.
+// leaderAfter polls a partition until it has a new leader or PropagationTimeout expires: the responding node's metadata may lag. Under
+// the quorum rule, a leader epoch begins before its leader is elected.
 func leaderAfter(ctx context.Context, c *client.Client, before *client.Partition) (*client.Partition, error) {
 	for deadline := time.Now().Add(cli.PropagationTimeout); ; {
 		now, err := c.Partition(ctx, before.Topic, before.Number)
-		if err != nil || now.LeaderEpoch != before.LeaderEpoch || time.Now().After(deadline) || !client.Pause(ctx, cli.PollInterval) {
-			return now, err
+		if err != nil {
+			return nil, err
+		}
+		changed := now.LeaderEpoch != before.LeaderEpoch || now.Leader != before.Leader
+		elected := changed && now.Leader != metadata.NoNode
+		if elected || time.Now().After(deadline) || !client.Pause(ctx, cli.PollInterval) {
+			return now, nil
 		}
 	}
 }
