@@ -30,7 +30,7 @@ PLATFORMS ?=
 # RACE=1 builds the nodes with the race detector. While GORACE is set, a report in a node's log fails the test or the torture run.
 ifeq ($(RACE),1)
 export GORACE = atexit_sleep_ms=0
-BUILD = CGO_ENABLED=1 go build -race
+BUILD = CGO_ENABLED=1 GOGC=400 go build -race
 else
 BUILD = go build
 endif
@@ -412,7 +412,7 @@ torture-librdkafka: ## torture with franz-go and librdkafka clients (needs a C c
 .PHONY: torture-race
 # The binary has a name of its own, so that other suites can use bin/cordwood meanwhile.
 torture-race: ## torture nodes that run under the race detector for five minutes (needs a C compiler)
-	CGO_ENABLED=1 go build -race -buildvcs=false -ldflags "$(LDFLAGS)" -o .cache/cordwood-race ./cmd/cordwood
+	CGO_ENABLED=1 GOGC=400 go build -race -buildvcs=false -ldflags "$(LDFLAGS)" -o .cache/cordwood-race ./cmd/cordwood
 	GORACE=atexit_sleep_ms=0 .cache/cordwood-race torture -q --duration 5m --period 20s --transactions --tiered --share-group $(TORTURE)
 
 .PHONY: torture-kafka

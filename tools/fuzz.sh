@@ -20,6 +20,7 @@ only_out_of_time() { # output
   grep -qx '    context deadline exceeded' <<<"$1" && ! grep -qE 'Failing input|\.go:[0-9]+' <<<"$1"
 }
 
+export GOGC=400 # compiling with coverage instrumentation takes longer than a short run
 failed=0
 while read -r dir name; do
   [ $# = 0 ] || [[ " $* " == *" $name "* ]] || continue
