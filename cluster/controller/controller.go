@@ -62,6 +62,7 @@ type Controller struct {
 	// logLimit rate-limits the logging of persistent failures, per peer and kind.
 	logLimit        *loop.LogLimiter
 	leaderSuspected loop.Waker              // gossip reports the raft leader as dead
+	snapshotNeeded  loop.Waker              // see catch_up.go
 	unreachable     atomic.Pointer[[]int32] // voters that do not respond to probes; nil while there is a leader
 }
 
@@ -73,7 +74,8 @@ func New(opt Options) (*Controller, error) {
 	}
 	c := &Controller{
 		opt: opt, log: opt.Logger, process: uuid.NewString(), slots: make(chan struct{}, maxProposals),
-		finished: loop.NewWaker(), leaderSuspected: loop.NewWaker(), logLimit: loop.NewLogLimiter(time.Minute),
+		finished: loop.NewWaker(), leaderSuspected: loop.NewWaker(), snapshotNeeded: loop.NewWaker(),
+		logLimit: loop.NewLogLimiter(time.Minute),
 	}
 	c.ctx, c.cancel = context.WithCancel(context.Background())
 	c.auth = newAuthenticator(&c.opt)
@@ -138,7 +140,8 @@ func (c *Controller) Start(ctx context.Context) error {
 			return errors.Join(err, s.Close(), n.close())
 		}
 	}
-	if err := n.start(c.machine, trackedLog{n.store, &c.history, c.refuseLeader}, s, addressProvider{c}); err != nil {
+	entries := catchUpLog{trackedLog{n.store, &c.history, c.refuseLeader}, c}
+	if err := n.start(c.machine, entries, catchUpSnapshots{n.snapshots, c}, s, addressProvider{c}); err != nil {
 		c.node = nil
 		return errors.Join(err, n.close())
 	}
@@ -153,6 +156,7 @@ func (c *Controller) Start(ctx context.Context) error {
 	c.run(c.recordContacts)
 	c.run(c.saveHistory)
 	c.run(c.watchFork)
+	c.run(c.takeNeededSnapshots)
 	if !hasState {
 		c.run(c.bootstrapOrJoin)
 	}

@@ -19,6 +19,7 @@
 //   - A node that is decommissioned hands over its vote, and stops once its directory is retired (decommission.go).
 //   - On becoming raft leader, watchLeadership starts a term (leadership.go, term.go). The term waits until all committed entries are
 //     applied, then serves until leadership is lost. None of its state outlives it.
+//   - A leader that cannot read what a follower needs sends it a snapshot, a new one if necessary (catch_up.go).
 //   - If the leader's process dies, the other voters start an election immediately (failover.go). If it is only unresponsive, raft's
 //     election timeout applies.
 //   - If there is no leader for longer than an election takes, each node probes the voters and logs the missing ones (majority.go).

@@ -96,7 +96,7 @@ func raftConfig(opt *Options, n *node) *raft.Config {
 }
 
 // start runs raft on an open store and stream.
-func (n *node) start(m raft.FSM, log raft.LogStore, s *stream, addresses raft.ServerAddressProvider) error {
+func (n *node) start(m raft.FSM, log raft.LogStore, snapshots raft.SnapshotStore, s *stream, addresses raft.ServerAddressProvider) error {
 	n.stream = s
 	n.contacts = newContactTracker(s, raft.NetworkTransportConfig{
 		Stream: s, MaxPool: 3, Timeout: raftRPCTimeout, Logger: n.config.Logger, ServerAddressProvider: addresses,
@@ -107,7 +107,7 @@ func (n *node) start(m raft.FSM, log raft.LogStore, s *stream, addresses raft.Se
 	if err != nil {
 		return fmt.Errorf("raft: %w", err)
 	}
-	n.raft, err = n.newRaft(m, cache)
+	n.raft, err = n.newRaft(m, cache, snapshots)
 	if err != nil {
 		return withResetAdvice(fmt.Errorf("start: %w", err))
 	}
@@ -115,13 +115,13 @@ func (n *node) start(m raft.FSM, log raft.LogStore, s *stream, addresses raft.Se
 }
 
 // newRaft starts raft. Raft panics when it cannot read an entry of its log; it has not started a goroutine by then.
-func (n *node) newRaft(m raft.FSM, cache raft.LogStore) (r *raft.Raft, err error) {
+func (n *node) newRaft(m raft.FSM, cache raft.LogStore, snapshots raft.SnapshotStore) (r *raft.Raft, err error) {
 	defer func() {
 		if p := recover(); p != nil {
 			err = raftstore.Damagedf("%v", p)
 		}
 	}()
-	return raft.NewRaft(n.config, m, cache, n.store, n.snapshots, n.contacts)
+	return raft.NewRaft(n.config, m, cache, n.store, snapshots, n.contacts)
 }
 
 // withResetAdvice adds recovery instructions to an error from reading the raft store.
