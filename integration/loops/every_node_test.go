@@ -3,8 +3,6 @@
 package loops
 
 import (
-	"bytes"
-	"os"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -30,16 +28,7 @@ func TestCommandsOnEveryNodeIncludeControllerOnlyNodes(t *testing.T) {
 	}
 	require.Equal(t, []string{client.ScrubIntact, client.ScrubIntact, client.ScrubIntact}, verdicts(0))
 
-	store, err := os.OpenFile(controller.DataDir()+"/raft/raft.db", os.O_WRONLY, 0)
-	require.NoError(t, err)
-	content := []byte(e2e.ReadFile(t, store.Name()))
-	for at := range content {
-		if bytes.HasPrefix(content[at:], []byte("recognizable")) {
-			_, err := store.WriteAt([]byte("R"), int64(at))
-			require.NoError(t, err)
-		}
-	}
-	require.NoError(t, store.Close())
+	damageRaftEntries(t, controller, "recognizable")
 	require.Equal(t, []string{client.ScrubDamaged, client.ScrubIntact, client.ScrubIntact}, verdicts(20))
 
 	require.NoError(t, controller.Kill())
