@@ -19,6 +19,17 @@ if ! command -v java >/dev/null || ! "$kafka" install >"$cache/kafka.log" 2>&1; 
 fi
 # The Java tools run only for seconds, so a fast start matters most.
 export JAVA_TOOL_OPTIONS="${JAVA_TOOL_OPTIONS:--XX:TieredStopAtLevel=1 -XX:+UseSerialGC}"
+# Most of a tool's start is class loading. A class data sharing archive, recorded from one consumer, saves that for all the tools.
+# The JVM would print its remarks about the archive among the output that the tests parse, so they are turned off.
+if [ -n "$kafka" ]; then
+  archive=$cache/kafka-tools.jsa
+  rm -f "$archive"
+  if ! "$root/bin/cordwood" dev --topic classes -- "$here/java/record-classes.sh" "$kafka" "$archive" >"$archive.log" 2>&1; then
+    echo "cannot record the classes of Kafka's tools: see $archive.log" >&2
+    exit 1
+  fi
+  JAVA_TOOL_OPTIONS+=" '-XX:SharedArchiveFile=$archive' -Xlog:cds*=off"
+fi
 
 python=$cache/python/bin/python
 if ! { [ -x "$python" ] || python3 -m venv "$cache/python"; } >"$cache/python.log" 2>&1 ||
