@@ -40,7 +40,7 @@ kubernetes() {
 
 install() { # need
   case $1 in
-    kcat | chromium | npm) debian "$1" ;;
+    kcat | chromium | chromium-headless-shell | npm) debian "$1" ;;
     cc) debian build-essential ;;
     nft) debian nftables ;;
     ip) debian iproute2 ;;

@@ -35,7 +35,11 @@ export async function inspect(page, file) {
 	const cut = await page.evaluate(() => [...document.querySelectorAll('.scroll-x')].filter((el) => innerWidth >= 1280 && el.scrollWidth > el.clientWidth).map((el) => el.textContent.slice(0, 40)));
 	for (const x of cut) page.fault(`a table is cut although the window is wide: ${x}`);
 	await page.evaluate(axe.source);
-	const found = await page.evaluate(async () => (await globalThis.axe.run()).violations.map((v) => `${v.id}: ${v.nodes[0].target} ${v.nodes[0].any[0]?.message || v.help}`));
+	const found = await page.evaluate(async () => {
+		// Every rule still runs. Without resultTypes, axe also computes a selector for each element that passes.
+		const { violations } = await globalThis.axe.run({ resultTypes: ['violations'] });
+		return violations.map((v) => `${v.id}: ${v.nodes[0].target} ${v.nodes[0].any[0]?.message || v.help}`);
+	});
 	for (const x of found) page.fault(`axe: ${x}`);
 	await page.screenshot({ path: `${pictures}/${file}.png` });
 }
