@@ -43,7 +43,8 @@ func (b *Broker) blockedDeadLetters() (blocked []dialect.BlockedDeadLetters) {
 
 var (
 	shareUnfinishedDesc = prometheus.NewDesc("cordwood_share_unfinished_records",
-		"Records of a share group in the partitions that this node leads, by state: locked, retrying, backing_off or archiving. They overlap.",
+		"Records of a share group in the partitions that this node leads, by state: locked, retrying, backing_off, archiving or, in "+
+			"key order, waiting. They overlap.",
 		[]string{"group", "topic", "state"}, nil)
 	shareBlockedDesc = prometheus.NewDesc("cordwood_share_dead_letters_blocked_records",
 		"Records that this node cannot write to the dead-letter topic of their share group.", nil, nil)
@@ -85,6 +86,9 @@ func (m shareMetrics) Collect(ch chan<- prometheus.Metric) {
 		sums[key]["retrying"] += d.Retrying
 		sums[key]["backing_off"] += d.BackingOff
 		sums[key]["archiving"] += d.Archiving
+		if d.Order != nil {
+			sums[key]["waiting"] += d.Order.Waiting
+		}
 	}
 	ch <- prometheus.MustNewConstMetric(shareBlockedDesc, prometheus.GaugeValue, float64(blocked))
 	for key, states := range sums {

@@ -97,6 +97,9 @@ const TierProtectionLevel int32 = 21
 // level would ignore, and the report of the partitions that moved without that. It changes no command.
 const CautiousDrainLevel int32 = 21
 
+// KeyOrderLevel adds the group config share.delivery.order. A leader at a lower metadata level would deliver in any order.
+const KeyOrderLevel int32 = 21
+
 // NeedsLevel is the lowest finalised metadata level at which a command may be proposed: a node of a lower one could not apply it.
 func NeedsLevel(cmd Command) int32 {
 	need := MinLevel
@@ -120,6 +123,11 @@ func NeedsLevel(cmd Command) int32 {
 		need = ThrottleLevel
 		for i := range c.Brokers {
 			need = max(need, c.Brokers[i].NeedsLevel())
+		}
+	case *AlterGroupConfigs:
+		need = ConsumerGroupsLevel
+		for i := range c.Groups {
+			need = max(need, c.Groups[i].NeedsLevel())
 		}
 	case *CreatePartitions:
 		if slices.ContainsFunc(c.Topics, func(m MorePartitions) bool { return m.ImportEpoch != NoImport }) {
@@ -230,6 +238,14 @@ func (c *BrokerConfigChange) NeedsLevel() int32 {
 		need = max(need, BrokerSettingLevel(name))
 	}
 	return need
+}
+
+// NeedsLevel is the lowest metadata level at which such a change may be made.
+func (c *GroupConfigChange) NeedsLevel() int32 {
+	if _, set := c.Set[SettingShareOrder]; set {
+		return KeyOrderLevel
+	}
+	return ConsumerGroupsLevel
 }
 
 // compacts reports whether configs enable compaction.

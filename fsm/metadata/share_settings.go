@@ -20,6 +20,7 @@ const (
 	SettingShareAssignment    = "share.assignment.interval.ms"
 	SettingShareReset         = "share.auto.offset.reset"
 	SettingShareDeliveryLimit = "share.delivery.count.limit"
+	SettingShareOrder         = "share.delivery.order"
 	SettingShareHeartbeat     = "share.heartbeat.interval.ms"
 	SettingShareIsolation     = "share.isolation.level"
 	SettingShareMaxLocks      = "share.partition.max.record.locks"
@@ -47,6 +48,7 @@ const SettingDeadLetterEnable = "errors.deadletterqueue.group.enable"
 const (
 	hourMillis    = 3_600_000
 	readCommitted = "read_committed"
+	orderByKey    = "key"
 	byDuration    = "by_duration:"
 )
 
@@ -64,6 +66,8 @@ var shareGroupSettings = []Setting{
 	{Name: SettingShareDeliveryLimit, Type: TypeInt, Default: "5", Broker: "group." + SettingShareDeliveryLimit, Honoured: true,
 		min: 2, max: 25,
 		Doc: "Number of deliveries after which a share group gives up on a record."},
+	{Name: SettingShareOrder, Type: TypeString, Default: "none", Honoured: true, Unlisted: true, allowed: []string{"none", orderByKey},
+		Doc: "With key, a share group gets a record only when all earlier records of its partition with the same key are finished."},
 	{Name: SettingShareHeartbeat, Type: TypeInt, Default: "5000", Broker: "group." + SettingShareHeartbeat, Honoured: true,
 		min: shortestHeartbeat, max: hourMillis,
 		Doc: "Heartbeat interval of a share group's members in milliseconds, at most a third of the session timeout. If unset, small " +
@@ -158,6 +162,7 @@ type ShareSettings struct {
 	MaxLocks      int // unfinished records per partition
 	RenewEnabled  bool
 	ReadCommitted bool
+	KeyOrder      bool
 
 	Reset    ShareReset
 	ResetAge time.Duration
@@ -192,6 +197,7 @@ func (i *Image) ShareSettingsOf(configs map[string]string) ShareSettings {
 		MaxLocks:        validInt(value(SettingShareMaxLocks)),
 		RenewEnabled:    value(SettingShareRenew) == "true",
 		ReadCommitted:   value(SettingShareIsolation) == readCommitted,
+		KeyOrder:        value(SettingShareOrder) == orderByKey,
 		Backoff:         millis(value(SettingShareBackoff)),
 		BackoffMax:      millis(value(SettingShareBackoffMax)),
 		DeadLetterTopic: value(SettingDeadLetterTopic),

@@ -78,3 +78,12 @@ func TestDeadLetterTopicNamesTheFix(t *testing.T) {
 	require.NoError(t, w.one(&AlterTopicConfigs{Topics: []TopicConfigChange{enable}}))
 	require.NoError(t, problem("dlq.jobs"))
 }
+
+func TestDeliveryOrderNeedsItsLevel(t *testing.T) {
+	ordered := &AlterGroupConfigs{Groups: []GroupConfigChange{{Group: "g", Set: map[string]string{SettingShareOrder: "key"}}}}
+	require.ErrorIs(t, newWorldOf(t, KeyOrderLevel-1, 1).s.Image().CheckLevel(ordered), ErrLevel)
+	w := newWorldOf(t, KeyOrderLevel, 1)
+	require.NoError(t, w.one(ordered))
+	require.True(t, w.s.Image().ShareSettings("g").KeyOrder)
+	require.False(t, w.s.Image().ShareSettings("other").KeyOrder)
+}

@@ -64,7 +64,15 @@ func (p *Partition) endOfAvailable(n int64) int64 {
 			n -= r.len()
 		}
 	}
-	return p.end() + min(n, p.freeSlots(), math.MaxInt64-p.end())
+	return p.end() + min(n, p.slotsForFetch(), math.MaxInt64-p.end())
+}
+
+// slotsForFetch returns how many records after the ranges a fetch may acquire. In key order, only LearnKeys hands out slots.
+func (p *Partition) slotsForFetch() int64 {
+	if p.order != nil {
+		return 0
+	}
+	return p.freeSlots()
 }
 
 // Acquire locks the available records in batches, lowest first. batches are the result of reading the log at an offset that Wanted
@@ -74,7 +82,7 @@ func (p *Partition) Acquire(now time.Time, claim Claim, readAt int64, batches []
 		return nil
 	}
 	p.Tick(now)
-	a := acquisition{p: p, member: claim.Member, deadline: now.Add(p.settings.LockDuration), slots: p.freeSlots(), allowed: math.MaxInt64}
+	a := acquisition{p: p, member: claim.Member, deadline: now.Add(p.settings.LockDuration), slots: p.slotsForFetch(), allowed: math.MaxInt64}
 	if claim.Exact {
 		a.allowed = claim.MaxRecords
 	}
@@ -187,8 +195,12 @@ func (p *Partition) skip(first, end int64) (skipped int64) {
 // Trim gives up the records below the log start offset. Those that a member holds may still be acknowledged, and those that wait for
 // their dead letter still get it.
 func (p *Partition) Trim(logStart int64) {
-	if logStart > p.start {
-		p.counts.Lost += p.skip(p.start, logStart)
-		p.normalize()
+	if logStart <= p.start {
+		return
 	}
+	p.counts.Lost += p.skip(p.start, logStart)
+	if p.order != nil {
+		p.passRemoved(logStart)
+	}
+	p.normalize()
 }

@@ -12,6 +12,8 @@
 //	       ▼                                      │ written            │
 //	    finished ◀────────────────────────────────┴────────────────────┘
 //
+// In key order, a record is waiting before it becomes available; key_order.go says when it does, and why that is safe.
+//
 // Kafka calls finished records acknowledged or archived, and rejected and exhausted ones archiving.
 //
 // The group coordinator stores snapshots of this state (fsm/group). Every change that must survive a failover raises the sequence

@@ -15,7 +15,7 @@ func (p *Partition) Tick(now time.Time) {
 			p.expiredMember = r.member
 			p.retry(now, r)
 		case r.state == backingOff:
-			r.status = status{state: available, deliveries: r.deliveries}
+			p.makeAvailable(r)
 		}
 	}
 	p.normalize()
@@ -42,7 +42,7 @@ func (p *Partition) retry(now time.Time, r *offsetRange) {
 		p.giveUp(r, exhausted)
 		return
 	}
-	r.status = status{state: available, deliveries: r.deliveries}
+	p.makeAvailable(r)
 	if wait := p.backoff(r.deliveries); wait > 0 {
 		r.state, r.deadline = backingOff, now.Add(wait)
 	}

@@ -111,7 +111,7 @@ func (m *model) fetch() {
 	}
 	// When offsets without records are finished is the Partition's choice.
 	for offset := range m.records {
-		if r := &m.records[offset]; r.kind != Records && r.member == "" && !r.archiving && m.statusOf(int64(offset)).state == finished {
+		if r := &m.records[offset]; r.kind != Records && r.member == "" && !r.archiving && m.p.statusAt(int64(offset)).state == finished {
 			*r = modelRecord{kind: r.kind, finished: true}
 		}
 	}
@@ -257,22 +257,12 @@ func (m *model) failOver() {
 	m.trimModel()
 }
 
-func (m *model) statusOf(offset int64) status {
-	switch i := m.p.search(offset); {
-	case offset < m.p.start:
-		return status{state: finished}
-	case i < len(m.p.ranges):
-		return m.p.ranges[i].status
-	}
-	return status{state: available}
-}
-
 // compare checks every offset, and the limits on slots and ranges.
 func (m *model) compare() {
 	var unfinished int64
 	var deadline time.Time
 	for offset, want := range m.records {
-		s := m.statusOf(int64(offset))
+		s := m.p.statusAt(int64(offset))
 		got := modelRecord{want.kind, s.deliveries, s.member, s.deadline, s.state == rejected || s.state == exhausted, s.state == finished}
 		if got != want {
 			m.t.Fatalf("offset %d is %+v, want %+v", offset, got, want)

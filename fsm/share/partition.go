@@ -14,6 +14,7 @@ type state uint8
 
 const (
 	available state = iota
+	waiting         // for its key to be read, or for an earlier record with that key
 	acquired
 	backingOff
 	rejected  // waits for its dead letter
@@ -38,23 +39,27 @@ type status struct {
 func (r *offsetRange) len() int64 { return r.end - r.first }
 
 // undelivered reports whether the records wait for a delivery.
-func (r *offsetRange) undelivered() bool { return r.state == available || r.state == backingOff }
+func (r *offsetRange) undelivered() bool {
+	return r.state == available || r.state == waiting || r.state == backingOff
+}
 
 func (r *offsetRange) heldBy(member string) bool { return r.state == acquired && r.member == member }
 
-func (r *offsetRange) archiving() bool { return r.state == rejected || r.state == exhausted }
+func (s status) archiving() bool { return s.state == rejected || s.state == exhausted }
 
 // Partition is one share-partition.
 type Partition struct {
 	settings metadata.ShareSettings
 
-	// Every offset below start is finished. ranges cover the offsets from start on without gaps, and no offset after them has been
-	// delivered. Finished neighbours merge, so there are at most twice as many ranges as unfinished records.
+	// Every offset below start is finished. ranges cover the offsets from start on without gaps, and no offset after them has a
+	// slot. Finished neighbours merge, so there are at most twice as many ranges as unfinished records.
 	start  int64
 	ranges []offsetRange
+	order  *keyOrder // nil unless share.delivery.order is key
 
 	// Derived from ranges by normalize.
 	unfinished     int64
+	available      int64
 	archiving      int64
 	firstAvailable int       // index in ranges; -1 if there is none
 	deadline       time.Time // the earliest; zero if there is none
@@ -90,7 +95,14 @@ func (p *Partition) TakeCounts() Counts {
 }
 
 // Configure changes the settings. Existing locks and back-offs keep their deadlines.
-func (p *Partition) Configure(settings metadata.ShareSettings) { p.settings = settings }
+func (p *Partition) Configure(settings metadata.ShareSettings) {
+	orderChanges := settings.KeyOrder != p.settings.KeyOrder
+	keysChange := settings.KeyOrder && settings.ReadCommitted != p.settings.ReadCommitted // only delivered records block their keys
+	p.settings = settings
+	if orderChanges || keysChange {
+		p.restartOrder()
+	}
+}
 
 // Deadline returns when Tick is due, or the zero time if no record is acquired or backing off.
 func (p *Partition) Deadline() time.Time { return p.deadline }
@@ -108,7 +120,7 @@ func (p *Partition) end() int64 {
 	return p.ranges[len(p.ranges)-1].end
 }
 
-// freeSlots returns how many more records may be delivered for the first time.
+// freeSlots returns how many more offsets the ranges may take.
 func (p *Partition) freeSlots() int64 { return max(0, int64(p.settings.MaxLocks)-p.unfinished) }
 
 // extend appends a range that ends at end, unless the ranges already reach it.
@@ -121,6 +133,17 @@ func (p *Partition) extend(end int64, s status) {
 // search returns the index of the first range that ends after offset.
 func (p *Partition) search(offset int64) int {
 	return sort.Search(len(p.ranges), func(i int) bool { return p.ranges[i].end > offset })
+}
+
+// statusAt returns the status of any offset.
+func (p *Partition) statusAt(offset int64) status {
+	switch i := p.search(offset); {
+	case offset < p.start:
+		return status{state: finished}
+	case i < len(p.ranges):
+		return p.ranges[i].status
+	}
+	return status{state: available}
 }
 
 // split makes offset a boundary between ranges, and returns the index of the first range at or after it.
@@ -147,12 +170,18 @@ func (p *Partition) isolate(first, end int64) []offsetRange {
 }
 
 func (p *Partition) finish(r *offsetRange) {
-	r.status = status{state: finished}
 	p.sequence++
+	if p.order != nil {
+		p.order.onFinish(r, p.sequence)
+	}
+	r.status = status{state: finished}
 }
 
 // normalize merges equal neighbours, advances the start offset and updates the derived fields. Every change ends with it.
 func (p *Partition) normalize() {
+	if p.order != nil {
+		p.unblockCandidates()
+	}
 	merged := p.ranges[:0]
 	for _, r := range p.ranges {
 		switch last := len(merged) - 1; {
@@ -164,13 +193,13 @@ func (p *Partition) normalize() {
 			merged = append(merged, r)
 		}
 	}
-	if last := len(merged) - 1; last >= 0 && merged[last].status == (status{state: available}) {
+	if last := len(merged) - 1; p.order == nil && last >= 0 && merged[last].status == (status{state: available}) {
 		merged = merged[:last] // never delivered, so they take no slots
 	}
 	clear(p.ranges[len(merged):])
 	p.ranges = merged
 
-	p.unfinished, p.archiving, p.firstAvailable, p.deadline = 0, 0, -1, time.Time{}
+	p.unfinished, p.available, p.archiving, p.firstAvailable, p.deadline = 0, 0, 0, -1, time.Time{}
 	for i := range p.ranges {
 		r := &p.ranges[i]
 		if r.state != finished {
@@ -178,6 +207,9 @@ func (p *Partition) normalize() {
 		}
 		if r.archiving() {
 			p.archiving += r.len()
+		}
+		if r.state == available {
+			p.available += r.len()
 		}
 		if r.state == available && p.firstAvailable < 0 {
 			p.firstAvailable = i

@@ -59,7 +59,7 @@ func Load(stored group.ShareReadResult, leader *metadata.Partition, log Log, set
 		}
 		p.rewind(max(min(common, committed), logStart))
 	}
-	p.normalize()
+	p.restartOrder()
 	p.loadSequence = p.sequence
 	p.Trim(logStart)
 	return p, nil
@@ -103,7 +103,7 @@ func (p *Partition) Write() group.ShareWrite {
 	for _, r := range p.ranges {
 		stored := group.ShareRange{First: r.first, Last: r.end - 1, State: group.ShareAvailable, Deliveries: r.deliveries}
 		switch r.state {
-		case available, backingOff:
+		case available, waiting, backingOff:
 		case acquired:
 			stored.Deliveries--
 		case rejected:
@@ -136,6 +136,10 @@ func (p *Partition) OnWritten(sequence int64, result *kerr.Error) error {
 	err := CoordinatorError(result)
 	if err == nil {
 		p.committed = max(p.committed, sequence)
+	}
+	if p.order != nil {
+		p.dequeueCommitted()
+		p.normalize()
 	}
 	return err
 }

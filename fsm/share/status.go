@@ -1,5 +1,13 @@
 package share
 
+import (
+	"cmp"
+	"slices"
+)
+
+// maxBlockers is how many blockers a Status names.
+const maxBlockers = 3
+
 // Status summarizes a share-partition for operators. Its numbers count offsets.
 type Status struct {
 	StartOffset int64
@@ -16,9 +24,41 @@ type Status struct {
 	AtLimit bool             // no slot is free
 }
 
+// OrderStatus summarizes the records that wait in key order.
+type OrderStatus struct {
+	Waiting  int64
+	Blockers []Blocker // those with the most waiting records first
+}
+
+// Blocker is a record that later ones wait for.
+type Blocker struct {
+	Offset     int64
+	Waiting    int64
+	State      string // one of the Blocker constants
+	Member     string // holds its lock
+	Deliveries int16
+}
+
+// What a Blocker is doing.
+const (
+	BlockerAvailable  = "available"  // no member has fetched it yet
+	BlockerLocked     = "locked"     // by a member
+	BlockerBackingOff = "backingOff" // before its next delivery
+	BlockerArchiving  = "archiving"  // on its way to the dead-letter topic
+	BlockerCommitting = "committing" // it is finished, and the coordinator has yet to commit that
+)
+
+var blockerStates = map[state]string{
+	available: BlockerAvailable, acquired: BlockerLocked, backingOff: BlockerBackingOff, rejected: BlockerArchiving,
+	exhausted: BlockerArchiving, finished: BlockerCommitting,
+}
+
 // Status returns the current summary.
 func (p *Partition) Status() Status {
 	s := Status{StartOffset: p.start, Archiving: p.archiving, AtLimit: p.freeSlots() == 0}
+	if p.order != nil && p.available > 0 { // the slots were filled ahead of the fetches
+		s.AtLimit = false
+	}
 	if len(p.ranges) > 0 {
 		s.OldestDeliveries, s.OldestMember = p.ranges[0].deliveries, p.ranges[0].member
 	}
@@ -34,11 +74,43 @@ func (p *Partition) Status() Status {
 				s.Locks = map[string]int64{}
 			}
 			s.Locks[r.member] += r.len()
-		case available, rejected, exhausted:
+		case available, waiting, rejected, exhausted:
 		}
 		if r.undelivered() && r.deliveries > 0 || r.state == acquired && r.deliveries > 1 {
 			s.Retrying += r.len()
 		}
 	}
+	return s
+}
+
+// OrderStatus returns nil without key order.
+func (p *Partition) OrderStatus() *OrderStatus {
+	o := p.order
+	if o == nil {
+		return nil
+	}
+	s, unread := &OrderStatus{}, int64(0)
+	waitingByBlocker := map[int64]int64{}
+	for _, r := range p.ranges {
+		if r.state != waiting {
+			continue
+		}
+		s.Waiting += r.len()
+		unread += max(0, r.end-max(r.first, o.known))
+		for offset := r.first; offset < min(r.end, o.known); offset++ {
+			waitingByBlocker[o.queues[o.keys[offset]][0]]++
+		}
+	}
+	if o.missing == p.firstUnknown() && p.statusAt(o.missing).state == acquired {
+		waitingByBlocker[o.missing] = unread // its key is unknown, so it blocks all
+	}
+	for offset, count := range waitingByBlocker {
+		at := p.statusAt(offset)
+		s.Blockers = append(s.Blockers, Blocker{offset, count, blockerStates[at.state], at.member, at.deliveries})
+	}
+	slices.SortFunc(s.Blockers, func(a, b Blocker) int {
+		return cmp.Or(cmp.Compare(b.Waiting, a.Waiting), cmp.Compare(a.Offset, b.Offset))
+	})
+	s.Blockers = s.Blockers[:min(len(s.Blockers), maxBlockers)]
 	return s
 }

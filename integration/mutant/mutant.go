@@ -30,7 +30,8 @@ type Edit struct {
 // All returns the mutants of all tables.
 func All() []Mutant {
 	return slices.Concat(Checks, Compaction, Groups, Transactions, FollowerReads, Imports, Placement, Clocks, Reachability, Streams,
-		Tiering, Shares, Repairs, Acks, Liveness, Pauses, Stalls, Conditions, Fetchers, Flow, WAL, Rollbacks, RollbacksInUnitTests, Faults)
+		Tiering, Shares, KeyOrder, Repairs, Acks, Liveness, Pauses, Stalls, Conditions, Fetchers, Flow, WAL,
+		Rollbacks, RollbacksInUnitTests, Faults)
 }
 
 // Find returns the mutant of that name.

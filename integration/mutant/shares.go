@@ -53,3 +53,32 @@ var Shares = []Mutant{
 			`if offset < p.start { p.ranges, p.start = p.ranges[:kept], offset }`},
 	}},
 }
+
+// KeyOrder is Cordwood with one rule of share.delivery.order=key dropped. The simulation of share groups finds each.
+var KeyOrder = []Mutant{
+	{"keyFreedEarly", "a key is free before the finish of its record is committed", []Edit{
+		{share, `&& p.Committed(o.finishing[freed].sequence) {`, `{`},
+		{share, `if p.order != nil { p.unblockCandidates()`, `if p.order != nil { p.dequeueCommitted(); p.unblockCandidates()`},
+	}},
+	{"keysForgotten", "a new leader takes the records that were delivered before for free, without reading their keys", []Edit{
+		{share, `p.restartOrder() p.loadSequence`,
+			`if p.settings.KeyOrder { p.order = &keyOrder{known: p.end(), keys: map[int64]Key{}, queues: map[Key][]int64{}, missing: -1} }
+			p.normalize(); p.loadSequence`},
+	}},
+	{"keyFreedByRelease", "a released record passes an earlier one that was delivered before the order was turned on", []Edit{
+		{share, `r.state = waiting for offset`, `for offset`},
+	}},
+	{"keyFreedBeforeLetter", "a rejected record frees its key before its dead letter is written", []Edit{
+		{share, `r.status = status{state: cause, deliveries: r.deliveries}`,
+			`if p.order != nil { p.order.onFinish(r, p.sequence+1) }; r.status = status{state: cause, deliveries: r.deliveries}`},
+	}},
+	{"keyUnreadFinished", "a record that is finished before its key is read blocks nothing until the commit", []Edit{
+		{share, `o.barrier = sequence`, ``},
+	}},
+	{"keyOrderStartsEarly", "the order is turned on without waiting for the commit of earlier acknowledgements", []Edit{
+		{share, `barrier: p.sequence,`, ``},
+	}},
+	{"keyDeletedButHeld", "a deleted record of an unknown key blocks nothing while a member holds it", []Edit{
+		{share, `if p.ranges[i].state == acquired { stop =`, `if false { stop =`},
+	}},
+}

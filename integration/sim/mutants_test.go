@@ -37,7 +37,8 @@ const atLeastRandom = 42
 // countsAsRandom reports whether a mutant counts towards atLeastRandom.
 func countsAsRandom(name string) bool {
 	return !listed(slices.Concat(mutant.Transactions, mutant.FollowerReads, mutant.Imports,
-		mutant.Placement, mutant.Clocks, mutant.Reachability, mutant.Streams, mutant.Tiering, mutant.Shares, mutant.Repairs,
+		mutant.Placement, mutant.Clocks, mutant.Reachability, mutant.Streams, mutant.Tiering, mutant.Shares, mutant.KeyOrder,
+		mutant.Repairs,
 		mutant.Acks, mutant.Rollbacks, mutant.Liveness, mutant.Pauses, mutant.Stalls, mutant.Conditions, mutant.Fetchers), name)
 }
 
@@ -70,7 +71,8 @@ func TestFindsEveryMutant(t *testing.T) {
 		t.Skip("run by make sim-mutants")
 	}
 	mutants := slices.Concat(mutant.Checks, mutant.Compaction, mutant.Groups, mutant.Transactions, mutant.FollowerReads, mutant.Imports,
-		mutant.Placement, mutant.Clocks, mutant.Reachability, mutant.Streams, mutant.Tiering, mutant.Shares, mutant.Repairs, mutant.Acks,
+		mutant.Placement, mutant.Clocks, mutant.Reachability, mutant.Streams, mutant.Tiering, mutant.Shares, mutant.KeyOrder,
+		mutant.Repairs, mutant.Acks,
 		mutant.Rollbacks, mutant.Liveness, mutant.Pauses, mutant.Stalls, mutant.Conditions, mutant.Fetchers)
 	mutants = mutant.Sample(mutants, *sampleFlag, *fromFlag)
 	if *onlyFlag != "" {
@@ -230,6 +232,9 @@ func (h *mutantSearch) search(m mutant.Mutant, f finding, budget time.Duration) 
 	}
 	if listed(mutant.Shares, m.Name) { // share groups have schedules of their own
 		return h.directed(f, binary, "^TestS190_")
+	}
+	if listed(mutant.KeyOrder, m.Name) {
+		return h.directed(f, binary, "^TestS335_")
 	}
 	if listed(mutant.Placement, m.Name) { // the random schedules decommission no node
 		return h.directed(f, binary, "^TestS94_")

@@ -29,6 +29,8 @@ type shareNode struct {
 	lockOwners   map[int64]string    // of those locks
 	unconfirmed  []unconfirmedAck
 	checkedBelow int64
+	keyOrder     bool
+	committed    group.ShareWrite // the newest state that the coordinator has confirmed
 }
 
 type unconfirmedAck struct {
@@ -113,7 +115,7 @@ func (n *shareNode) receive(call *shareCall, response kmsg.Response) {
 		n.w.countResult("write", result.Err)
 		if call == n.awaits {
 			n.awaits = nil
-			n.written(call.write.Sequence, result.Err)
+			n.written(call.write, result.Err)
 		}
 	}
 }
@@ -135,6 +137,7 @@ func (n *shareNode) load(stored group.ShareReadResult) {
 	}
 	n.p, n.stateEpoch, n.locks, n.checkedBelow = p, stored.StateEpoch, map[int64]time.Time{}, 0
 	n.lockOwners = map[int64]string{}
+	n.keyOrder, n.committed = w.settings.KeyOrder, group.ShareWrite{ShareSnapshot: stored.ShareSnapshot}
 	start := p.Write().StartOffset
 	w.note("node %d loads %v and starts at %d", n.id, stored, start)
 	if start < stored.StartOffset {
@@ -145,9 +148,12 @@ func (n *shareNode) load(stored group.ShareReadResult) {
 	}
 }
 
-func (n *shareNode) written(sequence int64, result *kerr.Error) {
-	n.w.note("node %d: write %d ends with %v", n.id, sequence, result)
-	err := n.p.OnWritten(sequence, result)
+func (n *shareNode) written(write group.ShareWrite, result *kerr.Error) {
+	n.w.note("node %d: write %d ends with %v", n.id, write.Sequence, result)
+	if result == nil {
+		n.committed = write
+	}
+	err := n.p.OnWritten(write.Sequence, result)
 	if err != nil && !errors.Is(err, share.ErrCoordinatorUnavailable) {
 		n.drop()
 		return
@@ -194,6 +200,7 @@ func (n *shareNode) fetch() {
 		h := acquiredRecords{node: n, p: n.p, member: claim.Member, first: a.First}
 		for offset := a.First; offset < a.End; offset++ {
 			n.checkDelivery(offset, a.Deliveries)
+			n.checkOrder(offset)
 			n.lockOwners[offset] = claim.Member
 			h.records = append(h.records, n.log[offset].id)
 		}

@@ -30,6 +30,8 @@ import (
 //  3. A record is not delivered while its lock is held.
 //  4. The committed start offset falls only by a reset or after data loss.
 //  5. A confirmed rejection ends in the dead-letter topic, even if retention deletes the record.
+//  6. In key order, a record is delivered only if each earlier one with its key is finished in a committed state, or is deleted and not
+//     held. Those schedules also turn the order on and off at single leaders, while members hold records.
 
 var shareSeedsFlag = flag.Uint64("share-seeds", 0, "run this many schedules of share groups, from -from on; 0: a fixed set")
 
@@ -37,6 +39,15 @@ var shareSeedsFlag = flag.Uint64("share-seeds", 0, "run this many schedules of s
 const shareSchedules, shareSchedulesForMutants, shareSteps = 200, 4000, 1500
 
 func TestS190_ShareGroupsKeepTheirInvariants(t *testing.T) {
+	runShareSchedules(t, func(*shareWorld) {})
+}
+
+func TestS335_ShareGroupsKeepTheOrderOfEachKey(t *testing.T) {
+	runShareSchedules(t, (*shareWorld).orderByKey, "delivered after its predecessor", "order turned on while records are held")
+}
+
+// runShareSchedules also requires that the schedules have come to the usual events, and to the further ones.
+func runShareSchedules(t *testing.T, prepare func(*shareWorld), furtherEvents ...string) {
 	first, schedules := max(1, *fromFlag), uint64(shareSchedules)
 	if *shareSeedsFlag > 0 {
 		schedules = *shareSeedsFlag
@@ -46,17 +57,18 @@ func TestS190_ShareGroupsKeepTheirInvariants(t *testing.T) {
 	counts := map[string]int{}
 	for seed := first; seed < first+schedules; seed++ {
 		w := newShareWorld(t, seed, counts)
+		prepare(w)
 		w.run()
 	}
 	t.Log("\n" + formatCounts(counts))
 	if schedules < shareSchedules {
 		return
 	}
-	for _, event := range []string{
+	for _, event := range slices.Concat(furtherEvents, []string{
 		"accept confirmed", "reject confirmed", "redelivered", "dead letter", "rewound", "write: FENCED_STATE_EPOCH",
 		"write: FENCED_LEADER_EPOCH", "write: DUPLICATE_SEQUENCE_NUMBER", "write: NOT_COORDINATOR", "read: FENCED_LEADER_EPOCH",
 		"deposed leader delivered", "lost to retention", "reset",
-	} {
+	}) {
 		require.Positive(t, counts[event], "no schedule came to %q", event)
 	}
 }
@@ -64,6 +76,10 @@ func TestS190_ShareGroupsKeepTheirInvariants(t *testing.T) {
 func TestShareScheduleDependsOnlyOnItsSeed(t *testing.T) {
 	for seed := uint64(1); seed <= 4; seed++ {
 		a, b := newShareWorld(t, seed, map[string]int{}), newShareWorld(t, seed, map[string]int{})
+		if seed%2 == 0 {
+			a.orderByKey()
+			b.orderByKey()
+		}
 		a.run()
 		b.run()
 		require.Equal(t, a.trace, b.trace, "seed %d", seed)
@@ -100,6 +116,7 @@ type shareWorld struct {
 	network        []shareMessage
 	acquired       []acquiredRecords
 	records        shareRecordID // produced so far
+	keys           int           // 0: the group never has key order
 
 	handled   map[shareRecordID]bool // accepted or dead-lettered
 	excused   map[shareRecordID]bool // deleted, or before the group's start
@@ -143,8 +160,8 @@ func (w *shareWorld) fail(format string, args ...any) {
 	for _, line := range w.trace[max(0, len(w.trace)-80):] {
 		fmt.Fprintf(&b, line.format+"\n", line.args...)
 	}
-	w.t.Fatalf("%s\nrepeat with: go test ./integration/sim -run TestS190 -from %d -share-seeds 1\n%s",
-		fmt.Sprintf(format, args...), w.seed, b.String())
+	w.t.Fatalf("%s\nrepeat with: go test ./integration/sim -run %s -from %d -share-seeds 1\n%s",
+		fmt.Sprintf(format, args...), w.t.Name(), w.seed, b.String())
 }
 
 func (w *shareWorld) leader() *shareNode { return w.nodes[w.partitionState.Leader] }
@@ -183,6 +200,11 @@ func (w *shareWorld) run() {
 	add(w.electUnsafely, 0, 0, 1)
 	add(w.deleteRecords, 0, 0, 1)
 	add(w.reset, 0, 0, 0, 1)
+	if w.keys > 0 {
+		add(func() { w.anyLeader().learnKeys() }, 10, 30)
+		add(func() { w.anyLeader().checkBlockers() }, 1)
+		add(func() { w.anyLeader().toggleOrder() }, 0, 2, 6)
+	}
 	for range shareSteps {
 		pick(w.rng, steps...)()
 	}
@@ -264,6 +286,7 @@ func (w *shareWorld) heal() {
 			return
 		}
 		w.acquired = nil
+		leader.learnKeys()
 		leader.fetch()
 		for _, h := range w.acquired {
 			h.acknowledge(slices.Repeat([]int8{share.Accept}, len(h.records)))

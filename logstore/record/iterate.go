@@ -42,6 +42,7 @@ type RecordReader struct {
 	all          []byte // the records, decompressed
 	kept         []byte // see Rewrite
 	rest         fields
+	current      []byte // see Stored
 	read         int32
 	err          error
 	decompressed []byte
@@ -71,7 +72,9 @@ func (r *RecordReader) Next() bool {
 		return false
 	}
 	r.read++
+	from := r.rest.b
 	body := fields{b: r.rest.take(int64(r.rest.varint()))}
+	r.current = from[:len(from)-len(r.rest.b)]
 	if !r.rest.bad && !body.record(&r.h, &r.Record) {
 		r.rest.bad = true
 	}
@@ -80,6 +83,9 @@ func (r *RecordReader) Next() bool {
 	}
 	return r.err == nil
 }
+
+// Stored returns Record as AppendBatch takes it for an uncompressed batch with the same base offset and base timestamp.
+func (r *RecordReader) Stored() []byte { return r.current }
 
 // Err returns the error that ended the reading early.
 func (r *RecordReader) Err() error { return r.err }

@@ -149,7 +149,11 @@ func (h *Handlers) alterConfigs(ctx context.Context, r *transport.Request, alter
 			a.err = errLoggerRequest
 		case kmsg.ConfigResourceTypeGroupConfig:
 			var change metadata.GroupConfigChange
-			if change, a.err = h.planGroupAlteration(r, img, a); a.err == nil && len(change.Set)+len(change.Remove) > 0 {
+			change, a.err = h.planGroupAlteration(r, img, a)
+			if a.err == nil {
+				a.err = h.checkOrderChange(ctx, img, &change)
+			}
+			if a.err == nil && len(change.Set)+len(change.Remove) > 0 {
 				ofGroups, groups.Groups = append(ofGroups, i), append(groups.Groups, change)
 			}
 		default:

@@ -62,7 +62,7 @@ func (h *Handlers) planGroupAlteration(
 	if err := h.checkShareConfigs(r, a.name, img.ShareSettingsOf(present), img.ShareSettingsOf(altered)); err != nil {
 		return change, err
 	}
-	return change, metadata.CheckLevel(img.Level(), metadata.ConsumerGroupsLevel)
+	return change, metadata.CheckLevel(img.Level(), change.NeedsLevel())
 }
 
 // checkGroupConfigs rejects a session timeout that is out of bounds, and a heartbeat interval that is too long for it.

@@ -30,6 +30,25 @@ type ShareDelivery struct {
 	DeadLetterWarning string `json:"deadLetterWarning,omitempty"`
 	// ExpiredMember is the member whose lock has expired last, unless it has acknowledged since.
 	ExpiredMember string `json:"expiredMember,omitempty"`
+
+	Order *ShareOrder `json:"order,omitempty"` // nil unless share.delivery.order is key
+}
+
+// ShareOrder describes the records of a share-partition that wait for an earlier one with their key. It has no keys: they are data, and
+// describing a group needs no permission to read its topics.
+type ShareOrder struct {
+	Waiting  int64          `json:"waiting"`            // among the records that have a slot
+	Blockers []ShareBlocker `json:"blockers,omitempty"` // those with the most waiting records first
+	Error    string         `json:"error,omitempty"`    // why the leader cannot read further keys
+}
+
+// ShareBlocker is a record that later ones wait for.
+type ShareBlocker struct {
+	Offset     int64  `json:"offset"`
+	Waiting    int64  `json:"waiting"`
+	State      string `json:"state"`            // available, locked, backingOff, archiving or committing
+	Member     string `json:"member,omitempty"` // holds its lock
+	Deliveries int16  `json:"deliveries"`
 }
 
 // Encode returns the body of the tagged field.

@@ -24,6 +24,7 @@ const (
 	// acknowledgement that takes effect late still saves a redelivery.
 	writeTimeout = 30 * time.Second
 	// recheckInterval is how often a leader asks the coordinator for what nothing else would tell it: resets, and waiting dead letters.
+	// It also looks for removed records that block their keys.
 	recheckInterval = 10 * time.Second
 )
 
@@ -108,6 +109,7 @@ func (g *shareGroup) recheckStates() {
 	for _, p := range g.partitions {
 		if p.usable() {
 			p.requestRead()
+			p.startCheckingBlockers()
 		}
 	}
 }

@@ -5,6 +5,8 @@
 //	request.go       acknowledgements, and the wait for their commit
 //	fetch.go         waiting for records, and acquiring them
 //	log.go           reading batch headers, and choosing the bytes to send
+//	keys.go          key order: reading keys, and the waits and shares of fetches
+//	batch_cache.go   key order: decoded batches; smaller_batches.go cuts them down to what a member has acquired
 //	partition.go     the life of a share-partition, from its first session until it is idle or void
 //	group.go         what a group has on this node; waking the fetches that wait
 //	coordinator.go   ReadShareGroupState and WriteShareGroupState

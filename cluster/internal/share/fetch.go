@@ -32,7 +32,11 @@ func (r *request) prepareFetch(req *share.Request, allowed *authorizer) {
 		}
 	}
 	if req.Fetch.MaxRecords > 0 && len(r.session.entries) > 0 {
-		r.fetch, r.deadline, r.woken = req.Fetch, time.Now().Add(req.Fetch.MaxWait), loop.NewWaker()
+		now := time.Now()
+		r.fetch, r.deadline, r.woken = req.Fetch, now.Add(req.Fetch.MaxWait), loop.NewWaker()
+		if r.g.settings.KeyOrder {
+			r.shortenWait(now)
+		}
 	}
 }
 
@@ -108,14 +112,25 @@ func (r *request) poll() (ready []*sharePartition, urgent bool) {
 		}
 		if err := e.attach(g); err != nil {
 			r.failFetch(e.id, err)
-		} else if e.verified() && e.p.mayDeliver() {
+			continue
+		}
+		e.p.readKeysIfDue()
+		if e.verified() && e.p.mayDeliver() {
 			ready = append(ready, e.p)
+		} else if e.p.keys.err != nil {
+			r.failFetch(e.id, e.p.keys.err)
 		}
 	}
 	if len(ready) == 0 {
 		g.waiters = append(g.waiters, r)
 	}
 	return ready, r.newFailure || r.failures == len(s.entries)
+}
+
+// waitsFor reports whether r, a waiter, could take records of p.
+func (r *request) waitsFor(p *sharePartition) bool {
+	entry := r.session.byID[p.id]
+	return entry != nil && entry.p == p && entry.verified() && !r.hasFailed(p.id)
 }
 
 func (r *request) stopWaiting() {
@@ -194,10 +209,20 @@ func (r *request) plan(p *sharePartition) (plan readPlan, ok bool) {
 	if !p.mayDeliver() {
 		return plan, false
 	}
-	plan = readPlan{leaderEpoch: p.leaderEpoch.Load(), version: p.version(), committed: r.g.settings.ReadCommitted}
-	plan.first, plan.end = p.state.Wanted(int64(r.fetch.MaxRecords) - r.records)
+	plan = p.newPlan()
+	plan.first, plan.end = p.state.Wanted(r.claim(p).MaxRecords)
 	plan.maxBytes = int32(min(int64(r.fetch.MaxBytes)-r.bytes, estimateBytes(plan.end-plan.first, p.bytesPerOffset)))
 	return plan, true
+}
+
+// claim returns what r may still take from p. The caller holds the group's mutex.
+func (r *request) claim(p *sharePartition) share.Claim {
+	claim := share.Claim{Member: r.session.member, MaxRecords: int64(r.fetch.MaxRecords) - r.records, Exact: r.fetch.Exact}
+	if r.g.settings.KeyOrder {
+		claim.MaxRecords = min(claim.MaxRecords, p.fairShare())
+		claim.Exact = true
+	}
+	return claim
 }
 
 // acquireFrom reads p's log once, and adds what it can acquire to the response.
@@ -226,7 +251,11 @@ func (r *request) acquireFrom(ctx context.Context, p *sharePartition) error {
 		return err
 	}
 	acquired := r.acquire(p, plan, &read, batches)
-	spans := selectSpans(read.Spans, batches, acquired)
+	var smaller map[int]record.Span
+	if plan.keyOrder {
+		smaller = p.smallerBatches(ctx, read.Spans, batches, acquired)
+	}
+	spans := selectSpans(read.Spans, batches, acquired, smaller)
 	if len(acquired) == 0 {
 		return nil
 	}
@@ -282,8 +311,7 @@ func (r *request) acquire(p *sharePartition, plan readPlan, read *partition.Fetc
 		}
 		return nil
 	}
-	claim := share.Claim{Member: r.session.member, MaxRecords: int64(r.fetch.MaxRecords) - r.records, Exact: r.fetch.Exact}
-	acquired := p.state.Acquire(time.Now(), claim, plan.first, offsets)
+	acquired := p.state.Acquire(time.Now(), r.claim(p), plan.first, offsets)
 	p.drained = position{plan.bound(read), plan.version}
 	p.bytesPerOffset = bytesPerOffset(batches)
 	if len(acquired) > 0 {
@@ -313,6 +341,14 @@ func (p *sharePartition) outOfRange(log replicaLog, plan readPlan) error {
 // rereadInterval is how soon a read that waits for a download is repeated at the latest. The cache wakes nobody while its queue is full.
 const rereadInterval = 250 * time.Millisecond
 
+// awaitDownload works without the group's mutex.
+func (p *sharePartition) awaitDownload() {
+	select {
+	case <-p.downloaded:
+	case <-time.After(rereadInterval):
+	}
+}
+
 // rereadSoon undoes p.drained when a download ends.
 func (p *sharePartition) rereadSoon() {
 	if p.rereading {
@@ -320,10 +356,7 @@ func (p *sharePartition) rereadSoon() {
 	}
 	p.rereading = true
 	p.g.m.tasks.Go(func() {
-		select {
-		case <-p.downloaded:
-		case <-time.After(rereadInterval):
-		}
+		p.awaitDownload()
 		p.g.mu.Lock()
 		defer p.g.mu.Unlock()
 		p.rereading, p.drained = false, nowhere

@@ -5,7 +5,9 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"io"
 	"log/slog"
+	"slices"
 	"strings"
 	"sync"
 	"sync/atomic"
@@ -14,6 +16,7 @@ import (
 	"time"
 
 	"github.com/prometheus/client_golang/prometheus"
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -33,7 +36,8 @@ var jobs = record.TopicIDOf([]byte("jobs"))
 type fixture struct {
 	t         *testing.T
 	m         *Manager
-	image     *metadata.Image
+	metadata  *metadata.State
+	image     atomic.Pointer[metadata.Image]
 	openSpans atomic.Int64
 
 	mu              sync.Mutex // guards the rest
@@ -46,9 +50,11 @@ type fixture struct {
 	letters         []string // the offsets that they name
 }
 
-// fakeLog has one record in each batch.
+// fakeLog is a log of batches in memory.
 type fakeLog struct {
-	end        int64
+	batches    [][]byte
+	start, end int64
+	reads      []int64 // the offset of each
 	version    atomic.Uint64
 	watchers   map[loop.Waker]bool
 	failReads  int
@@ -59,19 +65,21 @@ type fakeLog struct {
 // runFixture runs a test, and then checks that nothing has leaked.
 func runFixture(t *testing.T, test func(t *testing.T, f *fixture)) {
 	synctest.Test(t, func(t *testing.T) {
-		f := &fixture{t: t, image: newImage(t), shard: group.NewShard(group.DefaultOptions())}
+		f := &fixture{t: t, metadata: newMetadata(t), shard: group.NewShard(group.DefaultOptions())}
+		f.image.Store(f.metadata.Image())
 		f.shard.Loaded(f.moment())
 		f.handle(&kmsg.ShareGroupHeartbeatRequest{GroupID: testGroup, MemberID: "a", SubscribedTopicNames: []string{"jobs"}})
 		f.start()
 		defer func() {
 			f.m.Close()
 			require.Zero(t, f.openSpans.Load())
+			require.Zero(t, f.m.smallerBatchBytes.Load())
 		}()
 		test(t, f)
 	})
 }
 
-func newImage(t *testing.T) *metadata.Image {
+func newMetadata(t *testing.T) *metadata.State {
 	topic := func(name string, configs map[string]string) metadata.NewTopic {
 		return metadata.NewTopic{
 			ID: record.TopicIDOf([]byte(name)), Name: name, Rule: metadata.RuleISR, Durability: metadata.DurabilityMemory,
@@ -96,13 +104,26 @@ func newImage(t *testing.T) *metadata.Image {
 		result, _ := state.Apply(uint64(i+1), command)
 		require.NoError(t, errors.Join(result.Err, errors.Join(result.Items...)))
 	}
-	return state.Image()
+	return state
+}
+
+// configure sets configs of the group, given as names and values.
+func (f *fixture) configure(pairs ...string) {
+	set := map[string]string{}
+	for i := 0; i < len(pairs); i += 2 {
+		set[pairs[i]] = pairs[i+1]
+	}
+	command := &metadata.AlterGroupConfigs{Groups: []metadata.GroupConfigChange{{Group: testGroup, Set: set}}}
+	result, _ := f.metadata.Apply(f.image.Load().Index()+1, command)
+	require.NoError(f.t, errors.Join(result.Err, errors.Join(result.Items...)))
+	f.image.Store(f.metadata.Image())
+	require.NoError(f.t, f.m.Apply(nil, metadata.Delta{}))
 }
 
 // start creates the manager, as a node does when it starts.
 func (f *fixture) start() {
 	f.m = New(Options{
-		NodeID: 1, Image: func() *metadata.Image { return f.image }, Replicas: f, Coordinator: f.callCoordinator, Send: f.sendLetters,
+		NodeID: 1, Image: f.image.Load, Replicas: f, Coordinator: f.callCoordinator, Send: f.sendLetters,
 		Wall: time.Now, Registerer: prometheus.NewRegistry(), Logger: slog.New(slog.DiscardHandler),
 	})
 }
@@ -114,7 +135,7 @@ func (f *fixture) locked(do func()) {
 }
 
 func (f *fixture) moment() group.Moment {
-	return group.Moment{Now: time.Now(), Wall: time.Now().UnixMilli(), Image: f.image}
+	return group.Moment{Now: time.Now(), Wall: time.Now().UnixMilli(), Image: f.image.Load()}
 }
 
 func (f *fixture) handle(req kmsg.Request) kmsg.Response {
@@ -164,15 +185,30 @@ func (f *fixture) sendLetters(_ context.Context, _ int32, req kmsg.Request) (kms
 	return &kmsg.ProduceResponse{Topics: []kmsg.ProduceResponseTopic{{Partitions: make([]kmsg.ProduceResponseTopicPartition, 1)}}}, nil
 }
 
+// produce appends a batch for each record.
 func (f *fixture) produce(number int32, records int64) {
+	f.append(number, slices.Repeat([][]byte{record.NewBatch(0, record.NewRecord{Value: []byte("job")})}, int(records))...)
+}
+
+func (f *fixture) append(number int32, batches ...[]byte) {
 	f.mu.Lock()
 	defer f.mu.Unlock()
 	log := &f.logs[number]
-	log.end += records
+	for _, batch := range batches {
+		batch = bytes.Clone(batch)
+		record.SetOffset(batch, log.end, 0)
+		log.batches = append(log.batches, batch)
+		log.end = endOf(batch)
+	}
 	log.version.Add(1)
 	for w := range log.watchers {
 		w.Wake()
 	}
+}
+
+func endOf(batch []byte) int64 {
+	h, _ := record.ParseHeader(batch)
+	return h.EndOffset()
 }
 
 // TryFetch implements Replicas.
@@ -182,7 +218,10 @@ func (f *fixture) TryFetch(req *partition.FetchRequest, downloaded loop.Waker) [
 	query := req.Partitions[0]
 	log := &f.logs[query.ID.Partition]
 	result := partition.FetchPartitionResult{HighWatermark: log.end, LastStableOffset: log.end}
+	log.reads = append(log.reads, query.FetchOffset)
 	switch {
+	case query.FetchOffset < log.start:
+		result.Err = record.ErrOffsetOutOfRange
 	case log.failReads > 0:
 		log.failReads--
 		result.Err = partition.ErrRemoteRead
@@ -190,8 +229,10 @@ func (f *fixture) TryFetch(req *partition.FetchRequest, downloaded loop.Waker) [
 		log.downloaded = downloaded
 	case query.FetchOffset < log.end:
 		var batches []byte
-		for offset := query.FetchOffset; offset < log.end; offset++ {
-			batches = append(batches, record.NewBatch(offset, record.NewRecord{Value: []byte("job")})...)
+		for _, batch := range log.batches {
+			if endOf(batch) > query.FetchOffset {
+				batches = append(batches, batch...)
+			}
 		}
 		f.openSpans.Add(1)
 		result.Spans = []record.Span{record.NewSpan(bytes.NewReader(batches), 0, int64(len(batches)), func() { f.openSpans.Add(-1) })}
@@ -200,8 +241,10 @@ func (f *fixture) TryFetch(req *partition.FetchRequest, downloaded loop.Waker) [
 }
 
 // ListOffsets implements Replicas for the log start offset, which is all that earliest needs.
-func (f *fixture) ListOffsets(context.Context, partition.ListOffsetsQuery) partition.ListOffsetsResult {
-	return partition.ListOffsetsResult{}
+func (f *fixture) ListOffsets(_ context.Context, q partition.ListOffsetsQuery) partition.ListOffsetsResult {
+	f.mu.Lock()
+	defer f.mu.Unlock()
+	return partition.ListOffsetsResult{Offset: f.logs[q.ID.Partition].start}
 }
 
 // EpochEnd implements Replicas. No test loses data, so none may need the object store for it.
@@ -235,6 +278,7 @@ type consumer struct {
 	member     string
 	epoch      int32
 	maxRecords int32
+	received   []byte // the batches of the last fetch
 	connection context.Context
 	disconnect context.CancelFunc
 }
@@ -262,7 +306,13 @@ func (c *consumer) fetch() string {
 		return resp.Err.Error()
 	}
 	var results []string
+	c.received = nil
 	for _, p := range resp.Partitions {
+		for _, span := range p.Spans {
+			batches, err := io.ReadAll(io.NewSectionReader(span.Src, span.Off, span.Len))
+			assert.NoError(c.f.t, err)
+			c.received = append(c.received, batches...)
+		}
 		release(p.Spans)
 		if p.FetchErr != nil {
 			results = append(results, fmt.Sprintf("%d:error", p.ID.Partition))

@@ -105,7 +105,7 @@ func (g *shareGroup) refresh() {
 	for _, p := range g.partitions {
 		if p.state != nil && g.settings != before {
 			p.state.Configure(p.settings())
-			p.drained = nowhere // the isolation level may have changed
+			p.drained, p.keys.drained, p.keys.err = nowhere, nowhere, nil // the isolation level or the order may have changed
 			p.settle()
 		}
 	}
@@ -114,13 +114,14 @@ func (g *shareGroup) refresh() {
 // offer wakes one fetch that waits for p, if p may have records. Waking all would make every consumer read for every batch. A fetch that
 // ends offers its partitions again, so the next one gets what it left.
 func (g *shareGroup) offer(p *sharePartition) {
-	if len(g.waiters) == 0 || !p.mayDeliver() {
+	if len(g.waiters) == 0 {
 		return
 	}
-	i := slices.IndexFunc(g.waiters, func(r *request) bool {
-		entry := r.session.byID[p.id]
-		return entry != nil && entry.p == p && entry.verified() && !r.hasFailed(p.id)
-	})
+	p.readKeysIfDue()
+	if !p.mayDeliver() {
+		return
+	}
+	i := slices.IndexFunc(g.waiters, func(r *request) bool { return r.waitsFor(p) })
 	if i >= 0 {
 		g.waiters[i].woken.Wake()
 		g.waiters = slices.Delete(g.waiters, i, i+1)

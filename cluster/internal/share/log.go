@@ -75,8 +75,15 @@ type readPlan struct {
 	first, end  int64
 	leaderEpoch int32
 	maxBytes    int32
-	committed   bool   // read_committed
+	committed   bool // read_committed
+	keyOrder    bool
 	version     uint64 // of the replica, before the read
+}
+
+// newPlan returns a plan without offsets and limit.
+func (p *sharePartition) newPlan() readPlan {
+	settings := &p.g.settings
+	return readPlan{leaderEpoch: p.leaderEpoch.Load(), version: p.version(), committed: settings.ReadCommitted, keyOrder: settings.KeyOrder}
 }
 
 // bound returns the offset up to which the log could be read.
@@ -124,9 +131,11 @@ type batch struct {
 	share.Batch
 	span     int   // index
 	at, size int64 // bytes, within the span's source
+	crc      uint32
+	count    int32 // of its records
 }
 
-// listBatches returns the complete batches of a read, up to the first that reaches end.
+// listBatches returns the complete batches of a read, up to the first that reaches end. With an error, it returns those before it.
 func listBatches(read *partition.FetchPartitionResult, end int64) (batches []batch, err error) {
 	aborted := newAbortedTransactions(read.Aborted)
 	for i, span := range read.Spans {
@@ -138,12 +147,13 @@ func listBatches(read *partition.FetchPartitionResult, end int64) (batches []bat
 			}
 			h, err := headers.read(at)
 			if err != nil {
-				return nil, fmt.Errorf("%w: batch header at byte %d: %v", record.ErrDamaged, at, err) //nolint:errorlint // not a client's batch
+				return batches, fmt.Errorf("%w: batch header at byte %d: %v", record.ErrDamaged, at, err) //nolint:errorlint // not a client's batch
 			}
 			if at+h.Size() > spanEnd {
 				return batches, nil
 			}
-			batches = append(batches, batch{share.Batch{First: h.BaseOffset, End: h.EndOffset(), Kind: aborted.classify(&h)}, i, at, h.Size()})
+			offsets := share.Batch{First: h.BaseOffset, End: h.EndOffset(), Kind: aborted.classify(&h)}
+			batches = append(batches, batch{Batch: offsets, span: i, at: at, size: h.Size(), crc: h.CRC, count: h.Count})
 			if h.EndOffset() >= end {
 				return batches, nil
 			}
@@ -214,14 +224,16 @@ func (t *abortedTransactions) classify(h *record.Header) share.BatchKind {
 }
 
 // selectSpans returns the bytes of the batches that hold acquired records, and takes over the release of spans. The last selected part of
-// each span inherits its reference to the file.
-func selectSpans(spans []record.Span, batches []batch, acquired []share.Acquired) (selected []record.Span) {
+// each span inherits its reference to the file. smaller has replacements by the index of the batch.
+func selectSpans(spans []record.Span, batches []batch, acquired []share.Acquired, smaller map[int]record.Span) (selected []record.Span) {
 	lastPart := slices.Repeat([]int{-1}, len(spans))
-	for _, b := range batches {
-		for len(acquired) > 0 && acquired[0].End <= b.First {
-			acquired = acquired[1:]
-		}
+	for i, b := range batches {
+		acquired = dropAcquiredBelow(acquired, b.First)
 		if len(acquired) == 0 || acquired[0].First >= b.End {
+			continue
+		}
+		if replacement, ok := smaller[i]; ok {
+			selected = append(selected, replacement)
 			continue
 		}
 		if last := lastPart[b.span]; last >= 0 && selected[last].Off+selected[last].Len == b.at {

@@ -61,13 +61,16 @@ type Manager struct {
 
 	sessions, sessionPartitions atomic.Int64
 
+	batches           *batchCache
+	smallerBatchBytes atomic.Int64 // in responses
+
 	mu     sync.Mutex
 	groups map[string]*shareGroup
 }
 
 // New returns a Manager. The caller must Close it.
 func New(opt Options) *Manager {
-	m := &Manager{opt: opt, logLimit: loop.NewLogLimiter(time.Minute), groups: map[string]*shareGroup{}}
+	m := &Manager{opt: opt, logLimit: loop.NewLogLimiter(time.Minute), batches: newBatchCache(), groups: map[string]*shareGroup{}}
 	m.open, m.cancel = context.WithCancel(context.Background())
 	m.metrics = newMetrics(opt.Registerer, m.Sessions)
 	return m

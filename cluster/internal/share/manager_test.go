@@ -170,7 +170,7 @@ func TestLocksOutliveALeaderEpochUnlessAnotherLeaderHasReadTheState(t *testing.T
 		raiseEpoch := func(by int32) {
 			g := f.m.lockGroup(testGroup)
 			defer g.mu.Unlock()
-			next := *f.image.Partition(id)
+			next := *f.image.Load().Partition(id)
 			next.LeaderEpoch += by
 			g.partitions[id].followLeader(&next)
 		}
@@ -182,7 +182,7 @@ func TestLocksOutliveALeaderEpochUnlessAnotherLeaderHasReadTheState(t *testing.T
 		require.NoError(t, c.acknowledge(0, 0, share.Accept))
 
 		f.produce(0, 1)
-		read := group.ShareRead{ID: id, LeaderEpoch: f.image.Partition(id).LeaderEpoch}
+		read := group.ShareRead{ID: id, LeaderEpoch: f.image.Load().Partition(id).LeaderEpoch}
 		f.locked(func() { f.handle(group.NewShareReadRequest(testGroup, []group.ShareRead{read})) })
 		raiseEpoch(3)
 		require.Equal(t, "0:1-2x1", c.fetch())

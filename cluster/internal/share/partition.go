@@ -46,6 +46,8 @@ type sharePartition struct {
 	bytesPerOffset int64    // of the last read; 0 before the first
 	lastFinished   time.Time
 
+	keys keyReading
+
 	forwarding    bool  // forwardDeadLetters is running
 	deadLetterErr error // of its last attempt
 }
@@ -69,7 +71,7 @@ func (g *shareGroup) partition(id record.PartitionID) (*sharePartition, error) {
 	}
 	p := &sharePartition{
 		g: g, id: id, topic: g.image.TopicByID(id.Topic).Name, leader: g.image.Partition(id), version: version, stopWatching: stop,
-		downloaded: loop.NewWaker(), drained: nowhere, lastFinished: time.Now(),
+		downloaded: loop.NewWaker(), drained: nowhere, keys: keyReading{drained: nowhere}, lastFinished: time.Now(),
 	}
 	p.leaderEpoch.Store(p.leader.LeaderEpoch)
 	g.partitions[id] = p
@@ -196,6 +198,7 @@ func (p *sharePartition) drop(err error) {
 	p.err = err
 	delete(p.g.partitions, p.id)
 	p.stopWatching()
+	p.g.m.batches.forget(p)
 	if p.timer != nil {
 		p.timer.Stop()
 	}
@@ -244,7 +247,7 @@ func (p *sharePartition) describe() dialect.ShareDelivery {
 		Group: p.g.name, Topic: p.id.Topic, Partition: p.id.Partition, StartOffset: s.StartOffset, Finished: s.Finished,
 		Acquired: s.Acquired, BackingOff: s.BackingOff, Archiving: s.Archiving, Retrying: s.Retrying,
 		OldestDeliveries: s.OldestDeliveries, OldestMember: s.OldestMember, Locks: s.Locks, AtLimit: s.AtLimit,
-		IdleMillis: time.Since(p.lastFinished).Milliseconds(), ExpiredMember: p.state.ExpiredMember(),
+		IdleMillis: time.Since(p.lastFinished).Milliseconds(), ExpiredMember: p.state.ExpiredMember(), Order: p.describeOrder(),
 	}
 	_, d.DeadLetterWarning = p.mayCopy(p.settings())
 	if p.deadLetterErr != nil && s.Archiving > 0 {

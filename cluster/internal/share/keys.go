@@ -1,0 +1,231 @@
+package share
+
+import (
+	"errors"
+	"fmt"
+	"time"
+
+	"cordwood/cluster/loop"
+	"cordwood/fsm/partition"
+	"cordwood/fsm/share"
+	"cordwood/logstore/record"
+	"cordwood/transport/dialect"
+)
+
+const (
+	// maxKeyReadBytes bounds one read of keys, so that the first records are delivered before all are read.
+	maxKeyReadBytes = 4 << 20
+	// maxKeyRetryDelay is the longest pause after a read of keys has failed.
+	maxKeyRetryDelay = time.Second
+	// minBlockingWait is the shortest wait of a fetch whose member blocks a key.
+	minBlockingWait = 5 * time.Millisecond
+)
+
+// keyReading is the state of the one task that reads the keys of a share-partition in key order. Fetches only start it, and wait for
+// its result, so the number of idle members does not change how often a batch is read.
+type keyReading struct {
+	running    bool
+	drained    position      // where a read would find nothing
+	err        error         // of the last read; nothing from its offset on is delivered
+	retryDelay time.Duration // after the last read; 0 unless it has failed
+	// checking means that checkBlockers is running.
+	checking bool
+}
+
+// readKeysIfDue starts a read of keys if the state wants one, and the log may have them.
+func (p *sharePartition) readKeysIfDue() {
+	if !p.g.settings.KeyOrder || !p.usable() || p.keys.running {
+		return
+	}
+	plan := p.newPlan()
+	plan.first, plan.end = p.state.KeysWanted()
+	if plan.first >= plan.end || p.keys.drained == (position{plan.first, plan.version}) {
+		p.keys.err = nil
+		return
+	}
+	plan.maxBytes = int32(min(maxKeyReadBytes, estimateBytes(plan.end-plan.first, p.bytesPerOffset)))
+	p.keys.running = true
+	p.g.m.tasks.Go(func() { p.learnKeys(plan) })
+}
+
+// learnKeys reads keys once, and gives them to the state. It takes the group's mutex itself.
+func (p *sharePartition) learnKeys(plan readPlan) {
+	g := p.g
+	read := p.readKeys(plan)
+	epochChanged := errors.Is(read.err, partition.ErrFencedLeaderEpoch) && p.continuesAfter(plan.leaderEpoch)
+	if epochChanged {
+		read.err = nil
+	}
+
+	g.mu.Lock()
+	defer g.mu.Unlock()
+	if p.usable() && plan.committed == g.settings.ReadCommitted {
+		p.state.Trim(read.logStart)
+		p.state.LearnKeys(plan.first, read.batches)
+		p.keys.drained = position{read.bound, plan.version}
+		p.setKeysError(read.err)
+		p.settle()
+	}
+	retryDelay := p.keys.retryDelay
+	g.mu.Unlock()
+	if read.err != nil {
+		loop.Sleep(g.m.open, retryDelay)
+	} else if len(read.batches) == 0 && plan.first < read.bound {
+		p.awaitDownload()
+	}
+	g.mu.Lock()
+	p.keys.running = false
+	g.offer(p)
+}
+
+func (p *sharePartition) setKeysError(err error) {
+	if err == nil {
+		p.keys.err, p.keys.retryDelay = nil, 0
+		return
+	}
+	p.keys.retryDelay = min(max(2*p.keys.retryDelay, minRetryDelay), maxKeyRetryDelay)
+	first, _ := p.state.KeysWanted()
+	p.keys.err = fmt.Errorf("the key of offset %d cannot be read, so no later record is delivered: %w", first, err)
+	if p.keys.retryDelay < maxKeyRetryDelay { // a change of the leader causes a few failures
+		return
+	}
+	if suppressed, ok := p.g.m.logLimit.Pass("keys "+p.g.name, time.Now()); ok {
+		p.g.log.Warn("failed to read the key of a record: no later one is delivered", "topic", p.topic, "partition", p.id.Partition,
+			"offset", first, "err", err, "suppressed", suppressed)
+	}
+}
+
+// keyRead is the result of readKeys.
+type keyRead struct {
+	batches  []share.KeyedBatch // without a gap from the first offset on, also if there is an error
+	bound    int64              // from which the log has nothing to read; record.NoOffset if that is unknown
+	logStart int64              // if the first offset is not in the log
+	err      error
+}
+
+// readKeys reads the records of a plan. It works without the group's mutex.
+func (p *sharePartition) readKeys(plan readPlan) (result keyRead) {
+	m := p.g.m
+	result.bound = record.NoOffset
+	read := p.read(plan, p.downloaded)
+	defer release(read.Spans)
+	if errors.Is(read.Err, record.ErrOffsetOutOfRange) {
+		result.logStart, result.err = p.log(m.open).StartOffset()
+		if beyondEnd := result.err == nil && result.logStart <= plan.first; beyondEnd {
+			result.bound = plan.first
+		}
+		return result
+	}
+	if read.Err != nil {
+		result.err = read.Err
+		return result
+	}
+	result.bound = max(plan.first, plan.bound(&read))
+	batches, err := listBatches(&read, plan.end)
+	result.err = err
+	for i := range batches {
+		b := &batches[i]
+		keyed := share.KeyedBatch{Batch: b.Batch}
+		if b.Kind == share.Records && b.End > plan.first {
+			from := max(b.First, plan.first)
+			decoded, err := m.batches.decode(m.open, p, read.Spans[b.span], b, from)
+			if err != nil {
+				result.err = err
+				break
+			}
+			keyed.End, keyed.Records = decoded.end, decoded.records[decoded.search(from):]
+		}
+		result.batches = append(result.batches, keyed)
+		if keyed.End < b.End { // the rest of this batch must not look like a gap
+			break
+		}
+	}
+	return result
+}
+
+// startCheckingBlockers frees the keys whose blockers retention or compaction has removed while nobody reads them.
+func (p *sharePartition) startCheckingBlockers() {
+	offsets := p.state.UnheldBlockers()
+	if len(offsets) == 0 || p.keys.checking {
+		return
+	}
+	p.keys.checking = true
+	plan := p.newPlan()
+	p.g.m.tasks.Go(func() { p.checkBlockers(plan, offsets) })
+}
+
+// checkBlockers takes the group's mutex itself. A blocker that cannot be read goes on blocking.
+func (p *sharePartition) checkBlockers(plan readPlan, offsets []int64) {
+	var removed []int64
+	var logStart int64
+	for _, offset := range offsets {
+		if p.g.m.open.Err() != nil {
+			break
+		}
+		plan.first, plan.end = offset, offset+1
+		read := p.readKeys(plan)
+		logStart = max(logStart, read.logStart)
+		if offset < logStart || read.lacks(offset) {
+			removed = append(removed, offset)
+		}
+	}
+	p.g.mu.Lock()
+	defer p.g.mu.Unlock()
+	p.keys.checking = false
+	if !p.usable() {
+		return
+	}
+	p.state.Trim(logStart)
+	for _, offset := range removed {
+		p.state.OnRemoved(offset)
+	}
+	p.settle()
+}
+
+// lacks reports whether the read, which began at an offset, proves that the log has no record there.
+func (r *keyRead) lacks(offset int64) bool {
+	for _, b := range r.batches {
+		if b.End > offset {
+			return len(b.Records) == 0 || b.Records[0].Offset > offset
+		}
+	}
+	return false
+}
+
+// shortenWait limits the wait of a member that blocks a key. Clients send no acknowledgement to a node while a fetch waits there, so a
+// full wait would delay every record of a hot key by MaxWait. With a wait as long as the record has been held, the acknowledgement is
+// at most twice as late as the work, and a long task causes few requests.
+func (r *request) shortenWait(now time.Time) {
+	for _, e := range r.session.entries {
+		if e.p == nil || !e.p.usable() {
+			continue
+		}
+		since, blocking := e.p.state.BlockingSince(r.session.member)
+		if deadline := now.Add(max(now.Sub(since), minBlockingWait)); blocking && deadline.Before(r.deadline) {
+			r.deadline = deadline
+		}
+	}
+}
+
+// fairShare returns how many of p's records one fetch may take. In key order few records may be available, and a member that took all
+// would work them off alone while the others are idle.
+func (p *sharePartition) fairShare() int64 {
+	members := int64(max(1, p.sessions))
+	return max(1, (p.state.Available()+members-1)/members)
+}
+
+// describeOrder returns nil without key order.
+func (p *sharePartition) describeOrder() *dialect.ShareOrder {
+	status := p.state.OrderStatus()
+	if status == nil {
+		return nil
+	}
+	order := &dialect.ShareOrder{Waiting: status.Waiting}
+	for _, b := range status.Blockers {
+		order.Blockers = append(order.Blockers, dialect.ShareBlocker(b))
+	}
+	if p.keys.err != nil {
+		order.Error = p.keys.err.Error()
+	}
+	return order
+}
