@@ -44,6 +44,7 @@ type (
 	Reason           = diagnosis.Reason
 	ReplicaSafety    = diagnosis.ReplicaSafety
 	Safety           = diagnosis.Safety
+	KeyBlocker       = diagnosis.KeyBlocker
 	ShareCounts      = diagnosis.ShareCounts
 	SharePartition   = diagnosis.SharePartition
 	Stall            = diagnosis.Stall

@@ -204,7 +204,8 @@ type Group struct {
 	Rebalances  []Rebalance      `json:"rebalances"`
 	Partitions  []GroupPartition `json:"partitions"`
 
-	Locks []MemberLocks `json:"locks,omitempty"` // of a share group
+	Locks       []MemberLocks    `json:"locks,omitempty"`       // of a share group
+	KeyBlockers []BlockingRecord `json:"keyBlockers,omitempty"` // of a share group in key order
 }
 
 // GroupPartition is a group's committed offset and lag in one partition.
@@ -258,7 +259,7 @@ func serveGroup(q *apiRequest) (any, error) {
 		out.Why = "Cannot diagnose the group: " + err.Error()
 		return out, nil //nolint:nilerr // reported in the response
 	}
-	out.Verdict, out.Why = why.Verdict, why.Answer
+	out.Verdict, out.Why, out.KeyBlockers = why.Verdict, why.Answer, blockingRecords(why.KeyBlockers)
 	for i := range why.Rebalances {
 		r := &why.Rebalances[i]
 		x := Rebalance{At: r.Began, Took: -1, Cause: client.Causes(r.Causes)}

@@ -1,5 +1,7 @@
 package diagnosis
 
+import "cordwood/transport/dialect"
+
 // GroupShare is the type of a share group (KIP-932), whose members lock and acknowledge single records. In its partitions, Committed is
 // the start offset, LogEnd the high watermark, and Lag counts the unfinished records.
 const GroupShare = "share"
@@ -30,6 +32,8 @@ type SharePartition struct {
 
 	DeadLetterWarning string `json:"deadLetterWarning,omitempty"` // about the copies in dead letters, with the fix
 	ExpiredMember     string `json:"expiredMember,omitempty"`     // id of the member whose lock expired last, unless it has acknowledged since
+
+	Order *dialect.ShareOrder `json:"order,omitempty"` // with share.delivery.order=key, while members fetch
 
 	CoordinatorLag int64 `json:"-"` // -1: unknown
 }

@@ -24,7 +24,7 @@ func ApplyShareReport(p *GroupPartition, r *ShareReport, now time.Time) {
 		p.Committed, unfinished = d.StartOffset, max(0, r.End-d.StartOffset-d.Finished)
 		s.ShareCounts = ShareCounts{Locked: d.Acquired, Retrying: d.Retrying, BackingOff: d.BackingOff, Archiving: d.Archiving}
 		s.AtLimit, s.IdleSeconds, s.DeadLetterError = d.AtLimit, FromMillis(d.IdleMillis).Seconds(), d.DeadLetterError
-		s.DeadLetterWarning, s.ExpiredMember = d.DeadLetterWarning, d.ExpiredMember
+		s.DeadLetterWarning, s.ExpiredMember, s.Order = d.DeadLetterWarning, d.ExpiredMember, d.Order
 		if r.Next == d.StartOffset {
 			s.OldestDeliveries, s.OldestMember = d.OldestDeliveries, d.OldestMember
 		}

@@ -12,20 +12,23 @@ import (
 // Causes of a Stall that only share groups have.
 const (
 	StillDeadLetters = "deadLetters" // records cannot be written to the dead-letter topic
+	StillUnreadable  = "unreadable"  // in key order, the leader cannot read a record's key, and delivers nothing after it
 	StillBackingOff  = "backingOff"  // the unfinished records have failed, and wait for their redelivery
 	StillUnfetched   = "unfetched"   // the partition is assigned, and no member fetches from it
 	StillTransaction = "transaction" // the unfinished records follow the last stable offset
 )
 
 // shareSeverity orders the causes of a share group's stalls, the most urgent first.
-var shareSeverity = []string{StillDeadLetters, StillNoLeader, StillBusy, StillUnfetched, StillBackingOff, StillTransaction, StillNobody}
+var shareSeverity = []string{
+	StillDeadLetters, StillUnreadable, StillNoLeader, StillBusy, StillUnfetched, StillBackingOff, StillTransaction, StillNobody,
+}
 
 // EvaluateShare computes the verdict. stable has the lag up to the last stable offset of partitions without locks.
 func (w *GroupDiagnosis) EvaluateShare(stable map[TopicPartition]Unread) *Why {
 	y := &Why{
 		Group: w.Name, State: w.History.State, Coordinator: w.Coordinator, Since: w.History.Since, Now: w.History.Now,
 		Waits: []group.Delay{}, Still: []Stall{}, Rebalances: append([]group.Rebalance{}, w.History.Past...),
-		Unread: max(0, w.Lag) + w.Uncommitted, Uncommitted: w.Uncommitted, Share: w.Share,
+		Unread: max(0, w.Lag) + w.Uncommitted, Uncommitted: w.Uncommitted, Share: w.Share, KeyBlockers: w.keyBlockers(),
 		Partial: slices.ContainsFunc(w.Partitions, func(p GroupPartition) bool { return p.LogEnd < 0 || p.Committed >= 0 && p.Lag < 0 }),
 	}
 	for i := range w.Partitions {
@@ -37,7 +40,7 @@ func (w *GroupDiagnosis) EvaluateShare(stable map[TopicPartition]Unread) *Why {
 		return cmp.Or(cmp.Compare(slices.Index(shareSeverity, a.Why), slices.Index(shareSeverity, b.Why)), cmp.Compare(a.Since, b.Since))
 	})
 	verdict, sentence := w.summarizeShare(y)
-	y.Verdict, y.Answer = verdict, w.Name+" "+sentence+w.expiredLocksText()
+	y.Verdict, y.Answer = verdict, w.Name+" "+sentence+w.waitingText()+w.expiredLocksText()
 	return y
 }
 
@@ -60,6 +63,8 @@ func (w *GroupDiagnosis) shareStall(p *GroupPartition, stable map[TopicPartition
 	switch {
 	case p.Share.DeadLetterError != "":
 		s.Why = StillDeadLetters
+	case p.Share.Order != nil && p.Share.Order.Error != "":
+		s.Why = StillUnreadable
 	case p.LogEnd < 0:
 		s.Why = StillNoLeader
 	case p.Lag <= 0 || waited <= commitTimeout:
@@ -136,6 +141,8 @@ func (w *GroupDiagnosis) summarizeShare(y *Why) (verdict, sentence string) {
 		p := w.stalledPartition(&worst)
 		return GroupStuck, fmt.Sprintf("cannot write dead letters, so %s in %s: %s",
 			Plural(p.Share.Archiving, "record waits", "records wait"), worst.where(), p.Share.DeadLetterError)
+	case worst.Why == StillUnreadable:
+		return GroupStuck, "is stalled in " + worst.where() + ": " + w.stalledPartition(&worst).Share.Order.Error
 	case len(w.Members) == 0 && w.Lag > 0:
 		return GroupStuck, "is stalled: it has no members, and " + w.unfinishedText(y)
 	case worst.Why == StillNoLeader:

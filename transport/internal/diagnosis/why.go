@@ -38,6 +38,8 @@ type Why struct {
 	Partial     bool  `json:"partial"`
 
 	Share *ShareCounts `json:"share,omitempty"` // of a share group, whose unread records are the unfinished ones
+
+	KeyBlockers []KeyBlocker `json:"keyBlockers,omitempty"` // of a share group in key order, those that block the most records first
 }
 
 // Stall lists the partitions of one member, or unassigned ones, whose offsets do not advance.

@@ -51,6 +51,7 @@ The main settings of share groups:
   share.auto.offset.reset            where a new group starts: latest, earliest or by_duration:PT1H
   share.record.lock.duration.ms      time that a member has to acknowledge a record
   share.delivery.count.limit         deliveries before a record is given up
+  share.delivery.order               key keeps the records of each key in order; the default is none
   share.redelivery.backoff.ms        wait before a redelivery, doubled each time
   errors.deadletterqueue.topic.name  topic for the records that are given up`,
 		Example: "  cordwood group set billing consumer.session.timeout.ms=10s\n" +

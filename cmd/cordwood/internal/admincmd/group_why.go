@@ -48,6 +48,7 @@ func (v *WhyView) Table(w io.Writer, _ bool) {
 			fmt.Fprintf(w, "%s\t%s\t%s\t%s\t%s\n", client.PartitionNames(s.Partitions), cli.IntOrDash(s.Unread), since, who, seen)
 		}
 	}
+	writeKeyBlockers(w, v.KeyBlockers)
 	cli.WriteBlockers(w, v.Blockers, time.UnixMilli(v.Now))
 	if len(v.Rebalances) > 0 {
 		fmt.Fprintln(w, "\nREBALANCED\tTOOK\tCAUSE\tDELAYED BY")
@@ -64,6 +65,16 @@ func (v *WhyView) Table(w io.Writer, _ bool) {
 	}
 	fmt.Fprintf(w, "\nNode %d has coordinated the group for %s. It does not know what happened before.\n",
 		v.Coordinator, cli.HowLong(v.Now-v.Since))
+}
+
+func writeKeyBlockers(w io.Writer, blockers []client.KeyBlocker) {
+	if len(blockers) == 0 {
+		return
+	}
+	fmt.Fprintln(w, "\nPARTITION\tOFFSET\tKEY\tBLOCKS\tSTATE")
+	for _, b := range blockers {
+		fmt.Fprintf(w, "%s/%d\t%d\t%s\t%d\t%s\n", b.Topic, b.Partition, b.Offset, b.KeyText(), b.Waiting, b.Doing())
+	}
 }
 
 // after formats a remaining time given in milliseconds.
@@ -85,7 +96,8 @@ rebalances in memory: when another node takes over, the history starts over.
 Unread records include those of partitions without a committed offset. A member that is working off a backlog in one
 partition is not stalled in its others. One that sends heartbeats and commits nothing counts as stalled after a minute.
 
-A share group is stalled if a partition has finished none of its records for a minute, or dead letters cannot be written.`,
+A share group is stalled if a partition has finished none of its records for a minute, or dead letters cannot be written.
+With share.delivery.order=key, the records that block the most others are listed. Their keys need Read on the topic.`,
 		Example:           "  cordwood group why billing\n  cordwood group why billing --watch",
 		Args:              cli.Takes(1, 1, "a group name"),
 		ValidArgsFunction: CompleteGroups(a),

@@ -183,6 +183,9 @@ func (r *queueReader) atEnd(ctx context.Context) (bool, error) {
 		case r.kind != kgo.AckRelease:
 		case r.reachedEnd[p.Partition] || p.Lag > 0 && p.Lag <= unavailable:
 			ended++
+		case p.Share.Order != nil && p.Share.Order.Waiting > 0 && p.Lag <= unavailable+p.Share.Order.Waiting:
+			ended++
+			limited = stoppedReleasing(fmt.Sprintf("the other records of %s/%d wait for earlier ones with their keys", p.Topic, p.Partition))
 		case p.Share.AtLimit && p.Share.Retrying <= unavailable:
 			ended++
 			limited = stoppedReleasing(fmt.Sprintf("%s/%d is at share.partition.max.record.locks", p.Topic, p.Partition))

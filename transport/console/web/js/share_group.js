@@ -5,11 +5,13 @@ import { plainTable, row, csvButton } from './table.js';
 
 /** @typedef {{locked: number, retrying: number, archiving: number, oldest: number, oldestDeliveries: number, deadLetterError?: string}} Delivery */
 /** @typedef {{topic: string, partition: number, committed: number, end: number, lag: number, seconds: number, share: Delivery}} Partition */
-/** @typedef {{name: string, lagOmits: string, partitions: Partition[], locks?: {id: string, member: string, locks: number}[]}} ShareGroup */
+/** @typedef {{topic: string, partition: number, offset: number, key: string, waiting: number, state: string}} Blocker */
+/** @typedef {{id: string, member: string, locks: number}} Locks */
+/** @typedef {{name: string, lagOmits: string, partitions: Partition[], locks?: Locks[], keyBlockers?: Blocker[]}} ShareGroup */
 
 const rowsMax = 200;
 
-/** @type {(p: Partition) => string} */
+/** @type {(p: Partition | Blocker) => string} */
 const nameOf = (p) => `${p.topic}/${p.partition}`;
 
 /** @type {(p: Partition) => string} */
@@ -32,12 +34,35 @@ function notesOf({ partitions, lagOmits }) {
 		.join(' ');
 }
 
+/** @returns {{el: HTMLElement, show: (blockers: Blocker[]) => void}} */
+function blockerTable() {
+	const title = 'Records that block their keys';
+	const columns = ['Partition|break', 'Offset|num', 'Key|break', 'Blocks|num', 'State|break'];
+	const body = h('tbody');
+	const el = h('div', { hidden: true }, h('h2', {}, title), plainTable(title, columns, body));
+	/** @param {Blocker[]} blockers */
+	function show(blockers) {
+		el.hidden = blockers.length === 0;
+		list(
+			body,
+			blockers,
+			(b) => `${nameOf(b)}@${b.offset}`,
+			(b) => row(columns, [nameOf(b), int(b.offset)]),
+			({ children: td }, b) => {
+				for (const [i, text] of [b.key, int(b.waiting), b.state].entries()) setText(td[i + 2], text);
+			},
+		);
+	}
+	return { el, show };
+}
+
 /** @returns {{el: HTMLElement, show: (group: ShareGroup) => void}} */
 export function shareTables() {
 	const columns = ['Partition|break', 'Start|num quiet opt', 'End|num quiet opt', 'Unfinished|num', 'Locked|num', 'Retrying|num', 'Oldest unfinished|opt'];
 	const lockColumns = ['Member|break', 'Id|quiet break opt', 'Locks|num'];
 	const [body, lockBody, title, note] = [h('tbody'), h('tbody'), h('h2'), h('p', { class: 'quiet' })];
 	const locks = h('div', {}, h('h2', {}, 'Locks by member'), plainTable('Locks by member', lockColumns, lockBody));
+	const blockers = blockerTable();
 	/** @type {ShareGroup} */
 	let group;
 	const exportButton = csvButton('share-partitions.csv', () => [
@@ -59,6 +84,7 @@ export function shareTables() {
 				setText(td[6], oldestOf(p));
 			},
 		);
+		blockers.show(group.keyBlockers ?? []);
 		locks.hidden = !group.locks;
 		list(
 			lockBody,
@@ -69,5 +95,5 @@ export function shareTables() {
 		);
 	}
 	const tools = h('div', { class: 'tools' }, title, h('span', { class: 'end' }, exportButton));
-	return { el: h('div', { hidden: true }, tools, note, plainTable('Unfinished records', columns, body), locks), show };
+	return { el: h('div', { hidden: true }, tools, note, plainTable('Unfinished records', columns, body), blockers.el, locks), show };
 }
