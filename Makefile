@@ -408,6 +408,11 @@ torture-conditional: build ## increment counters by conditional append under kil
 	for seed in 1 2 3 4 5; do bin/cordwood torture -q --conditional --faults power,powerall,kill,pause,isolate --duration 40s --period 3s \
 	  --clients 4 --rate 100 --seed $$seed $(TORTURE) || exit; done
 
+.PHONY: torture-key-order
+torture-key-order: build ## torture a share group in key order under kills and power loss, with five seeds
+	for seed in 1 2 3 4 5; do bin/cordwood torture -q --share-group --key-order --transactions --faults power,powerall,kill,isolate \
+	  --duration 40s --period 4s --seed $$seed $(TORTURE) || exit; done
+
 .PHONY: torture-fetchers
 torture-fetchers: build ## torture transactions under power loss while lagging replicas change their connection, with five seeds
 	for seed in 1 2 3 4 5; do bin/cordwood torture -q --transactions --small-fetches --round-trip 5ms \

@@ -57,7 +57,11 @@ var planted = []struct {
 	{"appendAnywhere", "kill", nil, "--registry"},
 	{"conditionAtHighWatermark", "kill", nil, "--conditional"},
 	{"retryConflicts", "pause,kill", nil, "--conditional --period 3s"},
+	{"keyFreedEarly", "isolate,powerall", outOfOrder, "--share-group --key-order --period 3s"},
+	{"keysForgotten", "kill,elect", outOfOrder, "--share-group --key-order --period 3s"},
 }
+
+var outOfOrder = []history.Kind{history.ShareOutOfOrder}
 
 var lost = []history.Kind{history.LostWrite, history.Unseen, history.LostOnNode, history.CopiesDiffer, history.InconsistentOffsets}
 

@@ -3,6 +3,7 @@ package torture
 import (
 	"context"
 	"fmt"
+	"slices"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 
@@ -60,7 +61,11 @@ func (r *runner) prepareShareGroup(ctx context.Context) error {
 	if err != nil {
 		return fmt.Errorf("set the bounds of share groups: %w", err)
 	}
-	_, err = c.SetOnGroup(ctx, workload.ShareGroup, shareSettings, nil)
+	settings := slices.Clone(shareSettings)
+	if r.opt.KeyOrder {
+		settings = append(settings, client.Setting{Name: "share.delivery.order", Value: "key"})
+	}
+	_, err = c.SetOnGroup(ctx, workload.ShareGroup, settings, nil)
 	return err
 }
 

@@ -46,6 +46,8 @@ type Options struct {
 	Tiered bool
 	// ShareGroup adds a share group that reads all topics. It changes broker configs of the cluster.
 	ShareGroup bool
+	// KeyOrder makes that group keep the order of each record key.
+	KeyOrder bool
 	// Registries are the URLs of the schema registries of at least two nodes, by node. Clients then register schemas on all of them.
 	Registries []string
 	// Conditional adds a counter for each commit rule, which several writers increment by conditional append.
@@ -217,6 +219,7 @@ func (r *runner) prepare(ctx context.Context) error {
 		return err
 	}
 	h.Began, h.ShareGroup = time.Now(), r.opt.ShareGroup
+	h.KeyOrder = r.opt.ShareGroup && r.opt.KeyOrder
 	h.Registry = len(r.opt.Registries) > 0
 	_, existing := r.opt.Place.(*Existing)
 	h.AllFaultsKnown = !existing

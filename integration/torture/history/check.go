@@ -29,6 +29,7 @@ func (o Options) Check(h *History) Report {
 	c.checkReplicas()
 	c.checkPositions()
 	c.checkShareGroup()
+	c.checkKeyOrder()
 	c.checkLossReports()
 	c.checkCycles(o.WW)
 	return c.report()

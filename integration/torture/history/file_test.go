@@ -78,7 +78,7 @@ func TestFileWithAMissingLineIsRejected(t *testing.T) {
 }
 
 func TestFileOfANewerFormatIsRejected(t *testing.T) {
-	s := strings.Replace(text(t, oneOfEach()), `"version":4`, `"version":9`, 1)
+	s := strings.Replace(text(t, oneOfEach()), `"version":4`, fmt.Sprint(`"version":`, Version+1), 1)
 	if _, err := Read(strings.NewReader(s)); !errors.Is(err, ErrNewer) {
 		t.Error(err)
 	}

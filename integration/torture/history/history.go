@@ -6,14 +6,15 @@ import (
 )
 
 // Version is the version of the format. Read rejects newer ones, because what they add could change a verdict.
-const Version = 8
+const Version = 9
 
 // A history gets the lowest version that can express it, so that earlier releases can check it.
 const (
 	untieredVersion  = 4
 	tieredVersion    = 5 // also adds share groups
 	allFaultsVersion = 6 // adds Header.AllFaultsKnown
-	registryVersion  = 7 // adds the schema registry; 8 adds counters
+	registryVersion  = 7 // adds the schema registry
+	countersVersion  = 8 // adds counters; 9 adds key order
 )
 
 // Header is the first line of a history and describes the run.
@@ -37,6 +38,8 @@ type Header struct {
 
 	// ShareGroup means that a share group read all keys too.
 	ShareGroup bool `json:"shareGroup,omitempty"`
+	// KeyOrder means that this group had share.delivery.order=key, and that every record had a record key.
+	KeyOrder bool `json:"keyOrder,omitempty"`
 
 	// Registry means that clients used the schema registry too.
 	Registry bool `json:"registry,omitempty"`

@@ -52,20 +52,21 @@ const (
 	ShareFinishedTwice Kind = "share-finished-twice" // it confirmed two final acknowledgements of one record
 	ShareLockedTwice   Kind = "share-locked-twice"   // two members held one lock
 	ShareStartBack     Kind = "share-start-back"     // its start offset went back
+	ShareOutOfOrder    Kind = "share-out-of-order"   // in key order, it delivered a record before an earlier one with its key was finished
 )
 
 // Kinds are all kinds, in the order of reports.
 var Kinds = []Kind{
 	LostWrite, Unseen, LostOnNode, StaleOffset, Resurrected, InconsistentOffsets, AckOffset, DirtyRead, CopiesDiffer, WatermarkBack,
 	Phantom, AbortedRead, FalseLossReport, ShareSkipped, DeadLetterLost, ShareFinishedTwice, ShareStartBack, ShareLockedTwice,
-	PrecommittedRead, Gap, Miscount, EpochBack, Duplicate, SentTwice, NonmonotonicPoll, PollSkip, IntNonmonotonicPoll,
+	ShareOutOfOrder, PrecommittedRead, Gap, Miscount, EpochBack, Duplicate, SentTwice, NonmonotonicPoll, PollSkip, IntNonmonotonicPoll,
 	IntPollSkip, NonmonotonicSend, IntNonmonotonicSend, IntSendSkip, G1c, G1cProcess, G1cRealtime, G0, G0Process, G0Realtime,
 }
 
 // orderOnly are the kinds in which records are only duplicated or reordered, but not lost, wrong or read too early.
 var orderOnly = map[Kind]bool{
-	ShareLockedTwice: true,
-	Duplicate:        true, SentTwice: true, NonmonotonicPoll: true, PollSkip: true, IntNonmonotonicPoll: true, IntPollSkip: true,
+	ShareLockedTwice: true, ShareOutOfOrder: true,
+	Duplicate: true, SentTwice: true, NonmonotonicPoll: true, PollSkip: true, IntNonmonotonicPoll: true, IntPollSkip: true,
 	NonmonotonicSend: true, IntNonmonotonicSend: true, IntSendSkip: true,
 	G1c: true, G1cProcess: true, G1cRealtime: true, G0: true, G0Process: true, G0Realtime: true,
 }

@@ -19,6 +19,7 @@ var meanings = map[Kind]string{
 	DeadLetterLost:      "A share group gave up on a record without writing it to its dead-letter topic.",
 	ShareFinishedTwice:  "A share group confirmed that a record was finished, and later finished it again.",
 	ShareLockedTwice:    "Two members of a share group held a record at the same time, with the same delivery count.",
+	ShareOutOfOrder:     "A share group in key order delivered a record before an earlier one with the same key was finished.",
 	ShareStartBack:      "A share group's start offset went back without a reset.",
 	Phantom:             "A record that no producer sent was read or stored.",
 	AbortedRead:         "A consumer read a record whose send was rejected or whose transaction was aborted.",

@@ -35,3 +35,17 @@ func (p *planter) shareLockedTwice() bool {
 func (p *planter) shareStartBack() bool {
 	return p.shareRecord(ShareEvent{What: StartOffset, Offset: 1}, ShareEvent{What: StartOffset})
 }
+
+func (p *planter) shareOutOfOrder() bool {
+	t := p.tail()
+	records := t.records(2)
+	for i, record := range records {
+		t.do(0, 2*i, 2*i+1, sendOf(record))
+		p.h.Shares = append(p.h.Shares, ShareEvent{
+			What: Delivery, Key: record.Key, Offset: record.Offset, Value: record.Value, Start: t.start, End: t.start + 1, Process: i,
+			Deliveries: 1, Ack: Accept, Type: OK, RecordKey: "planted",
+		})
+	}
+	t.do(1, 4, 5, pollOf(records...))
+	return true
+}

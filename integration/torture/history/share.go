@@ -21,6 +21,7 @@ type ShareEvent struct {
 	Deliveries int32           `json:"n,omitempty"`    // the delivery count
 	Ack        Acknowledgement `json:"ack,omitempty"`  // empty: none was sent
 	Type       Type            `json:"type,omitempty"` // of Ack: OK if the leader confirmed it, else Info
+	RecordKey  string          `json:"rk,omitempty"`   // only if the group is in key order
 }
 
 // ShareEventKind says what a ShareEvent describes.

@@ -23,8 +23,10 @@ type Writer struct {
 // NewWriter writes the header, with the lowest version that can express it. It buffers all output until Flush or Close.
 func NewWriter(out io.Writer, h Header) (*Writer, error) {
 	switch {
-	case len(h.Counters) > 0:
+	case h.KeyOrder:
 		h.Version = Version
+	case len(h.Counters) > 0:
+		h.Version = countersVersion
 	case h.Registry:
 		h.Version = registryVersion
 	case h.AllFaultsKnown:

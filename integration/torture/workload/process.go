@@ -100,16 +100,19 @@ func (p *process) send(ctx context.Context, op *history.Op, key int) (history.Mo
 	return mop, history.Info, d.err
 }
 
-// record returns the record that carries a value of a key. In a compacted topic it has a record key, and may be a tombstone.
+// record returns the record that carries a value of a key. In a compacted topic it has a record key, and may be a tombstone. For a
+// share group in key order, all records have record keys.
 func (r *Run) record(key int, value int64) outgoing {
 	number := strconv.AppendInt(nil, value, 10)
+	recordKey := strconv.AppendInt(nil, int64(history.RecordKey(value)), 10)
+	compacted := r.opt.Header.Topics[r.opt.Header.Keys[key].Topic].Compact
 	switch {
-	case !r.opt.Header.Topics[r.opt.Header.Keys[key].Topic].Compact:
+	case !compacted && !r.opt.Header.KeyOrder:
 		return outgoing{value: number}
-	case history.Tombstone(value):
-		return outgoing{key: strconv.AppendInt(nil, int64(history.RecordKey(value)), 10), number: number}
+	case compacted && history.Tombstone(value):
+		return outgoing{key: recordKey, number: number}
 	}
-	return outgoing{key: strconv.AppendInt(nil, int64(history.RecordKey(value)), 10), value: number}
+	return outgoing{key: recordKey, value: number}
 }
 
 // assign changes the keys that the process reads. It continues those that it reads already; others start at the offset in known, or

@@ -135,6 +135,9 @@ func (m *shareMember) work(ctx context.Context) bool {
 			What: history.Delivery, Key: m.run.keyOf[topicPartition{r.Topic, r.Partition}], Offset: r.Offset, Value: valueOf(r),
 			Start: received, End: sent, Process: m.id, Deliveries: r.DeliveryCount(),
 		}
+		if m.run.opt.Header.KeyOrder {
+			events[i].RecordKey = string(r.Key)
+		}
 		if !abandon {
 			events[i].Ack, events[i].Type = m.choose(events[i].Value), history.Info
 			r.Ack(ackStatuses[events[i].Ack])

@@ -45,6 +45,7 @@ type tortureOptions struct {
 	racks         int
 	tiered        bool
 	shareGroup    bool
+	keyOrder      bool
 	registry      bool
 	conditional   bool
 
@@ -122,6 +123,7 @@ func NewTortureCommand(a *cli.App) *cobra.Command {
 	f.BoolVar(&o.smallFetches, "small-fetches", false, "Replicate 1 KiB at a time, so that lagging replicas change their connection")
 	f.BoolVar(&o.tiered, "tiered", false, "Tier every topic that is not compacted, with minimal local retention; adds store faults")
 	f.BoolVar(&o.shareGroup, "share-group", false, "Also read all topics with a share group, and check its deliveries and dead letters")
+	f.BoolVar(&o.keyOrder, "key-order", false, "Make the group of --share-group keep the order of each record key, and check that")
 	f.BoolVar(&o.registry, "registry", false, "Also register schemas on all nodes, and check that no id denotes two and none is lost")
 	f.BoolVar(&o.conditional, "conditional", false, "Also increment counters by conditional append, and check that none is lost or doubled")
 	f.DurationVar(&o.roundTrip, "round-trip", 0, "Constant round-trip time between the nodes, such as 70ms; faults apply on top of it")
@@ -176,6 +178,8 @@ func (o *tortureOptions) check() error {
 		return cli.Usage("--secured: " + workload.ErrPlainOnly.Error())
 	case o.tiered && o.compose != "":
 		return cli.Usage("--tiered is for local nodes, or with --bootstrap for nodes that have a tier.url")
+	case o.keyOrder && !o.shareGroup:
+		return cli.Usage("--key-order needs --share-group")
 	case o.shareGroup && len(o.bootstrap) > 0:
 		return cli.Usage("--share-group changes broker configs, so it is not for a running cluster")
 	case o.registry && (!local || o.secured):
@@ -263,6 +267,9 @@ func (o *tortureOptions) flags() []string {
 	if o.shareGroup {
 		out = append(out, "--share-group")
 	}
+	if o.keyOrder {
+		out = append(out, "--key-order")
+	}
 	if o.registry {
 		out = append(out, "--registry")
 	}
@@ -317,7 +324,7 @@ func runTorture(ctx context.Context, a *cli.App, o *tortureOptions, cluster *tor
 		DiskPartitions: o.diskPartitions, Seed: o.seed, Processes: o.processes, Rate: o.rate, Client: o.client,
 		Program: cli.BuildVersion(), Flags: o.flags(),
 		Progress: tortureProgress(a), Transactions: o.transactions, FollowerReads: o.followerReads, Tiered: o.tiered,
-		ShareGroup: o.shareGroup, Registries: cluster.registries, Conditional: o.conditional,
+		ShareGroup: o.shareGroup, KeyOrder: o.keyOrder, Registries: cluster.registries, Conditional: o.conditional,
 	}
 	if o.history != "" {
 		f, ferr := os.Create(o.history)
