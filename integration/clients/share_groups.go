@@ -13,12 +13,18 @@ import (
 
 const shareRecords = 1000
 
+// shareKeys is the number of keys in a queue that is in key order. The value n has the key n modulo shareKeys.
+const shareKeys = 21
+
 // shareWorker runs a share consumer with the arguments SEEDS NAME COUNT. NAME is its topic and its group. It releases the values that end
 // in 3 once, rejects those that end in 7 and accepts the others, until COUNT are finished. It prints "delivered: VALUE DELIVERIES".
 type shareWorker func(ctx context.Context, args ...string) (string, error)
 
 // queue prepares and inspects a share group and its topic, which have the same name, with the cordwood binary.
-type queue struct{ binary, seeds, name string }
+type queue struct {
+	binary, seeds, name string
+	keyOrder            bool
+}
 
 func (q queue) cli(ctx context.Context, stdin, line string) (string, error) {
 	return run(ctx, strings.NewReader(stdin), q.binary, append([]string{"-b", q.seeds}, strings.Fields(line)...)...)
@@ -27,14 +33,22 @@ func (q queue) cli(ctx context.Context, stdin, line string) (string, error) {
 // fill creates the topic with the values below shareRecords, and a dead-letter topic.
 func (q queue) fill(ctx context.Context) error {
 	var values strings.Builder
+	configs, produce := "share.auto.offset.reset=earliest errors.deadletterqueue.topic.name=dlq.NAME", "produce NAME"
+	if q.keyOrder {
+		configs += " share.delivery.order=key"
+		produce += " -K : --compression gzip"
+	}
 	for n := range shareRecords {
+		if q.keyOrder {
+			fmt.Fprint(&values, n%shareKeys, ":")
+		}
 		fmt.Fprintln(&values, n)
 	}
 	for _, line := range []string{
 		"topic create NAME -p 3",
 		"topic create dlq.NAME -c errors.deadletterqueue.group.enable=true",
-		"group set NAME share.auto.offset.reset=earliest errors.deadletterqueue.topic.name=dlq.NAME",
-		"produce NAME",
+		"group set NAME " + configs,
+		produce,
 	} {
 		if _, err := q.cli(ctx, values.String(), strings.ReplaceAll(line, "NAME", q.name)); err != nil {
 			return err
@@ -43,7 +57,7 @@ func (q queue) fill(ctx context.Context) error {
 	return nil
 }
 
-// shareGroups runs the share consumers of Java and confluent-kafka, and then Kafka's tools for share groups.
+// shareGroups runs the share consumers of Java, franz-go and confluent-kafka, and then Kafka's tools for share groups.
 func (opt options) shareGroups(ctx context.Context, seeds []string) (rows []ToolRow) {
 	k, python := opt.kafkaTools(), script{name: "confluent-kafka (Python)", command: words(opt.python, "python/client.py")}
 	for _, c := range []struct {
@@ -56,6 +70,7 @@ func (opt options) shareGroups(ctx context.Context, seeds []string) (rows []Tool
 			}
 			return run(ctx, nil, k.script, append([]string{"tool", "java/Share.java"}, args...)...)
 		}},
+		{"franz-go", "share-franz", franzShareWorker},
 		{python.name, "share-python", func(ctx context.Context, args ...string) (string, error) {
 			return python.run(ctx, nil, append([]string{"share"}, args...)...)
 		}},
@@ -63,14 +78,22 @@ func (opt options) shareGroups(ctx context.Context, seeds []string) (rows []Tool
 		if !opt.wanted(c.name) {
 			continue
 		}
-		err := queue{opt.binary, strings.Join(seeds, ","), c.queue}.work(ctx, c.worker, opt.limit)
-		if err != nil {
-			progress("%s, share consumer: %v", c.name, err)
+		unordered := queue{binary: opt.binary, seeds: strings.Join(seeds, ","), name: c.queue}
+		ordered := queue{binary: opt.binary, seeds: unordered.seeds, name: c.queue + "-keys", keyOrder: true}
+		for _, q := range []queue{unordered, ordered} {
+			did := "share consumer: accept, release, reject"
+			if q.keyOrder {
+				did += ", in key order"
+			}
+			err := q.work(ctx, c.worker, opt.limit)
+			if err != nil {
+				progress("%s, %s: %v", c.name, did, err)
+			}
+			rows = append(rows, ToolRow{Tool: c.name, Did: did, Fault: err})
 		}
-		rows = append(rows, ToolRow{Tool: c.name, Did: "share consumer: accept, release, reject", Fault: err})
 	}
 	if opt.wanted("Kafka's tools") {
-		rows = append(rows, k.shareGroups(ctx, queue{opt.binary, strings.Join(seeds, ","), "share-tools"}, opt.limit)...)
+		rows = append(rows, k.shareGroups(ctx, queue{binary: opt.binary, seeds: strings.Join(seeds, ","), name: "share-tools"}, opt.limit)...)
 	}
 	return rows
 }
@@ -86,7 +109,7 @@ func (q queue) work(ctx context.Context, worker shareWorker, limit time.Duration
 	if err != nil {
 		return err
 	}
-	if err := checkDeliveries(out); err != nil {
+	if err := errors.Join(checkDeliveries(out), q.checkOrder(out)); err != nil {
 		return err
 	}
 	again, err := q.cli(ctx, "", "consume -e "+q.name+" --share-group "+q.name) // it ends once the dead letters are written
@@ -116,6 +139,25 @@ func checkDeliveries(out string) error {
 		if got := counts[strconv.Itoa(n)]; !slices.Equal(got, want) {
 			return fmt.Errorf("value %d had the delivery counts %v, not %v", n, got, want)
 		}
+	}
+	return nil
+}
+
+// checkOrder requires that the values of a key never fall, so a released one has returned before the next was delivered.
+func (q queue) checkOrder(out string) error {
+	if !q.keyOrder {
+		return nil
+	}
+	var last [shareKeys]int
+	for _, m := range deliveredLine.FindAllStringSubmatch(out, -1) {
+		n, err := strconv.Atoi(m[1])
+		if err != nil {
+			return err
+		}
+		if n < last[n%shareKeys] {
+			return fmt.Errorf("value %d was delivered after value %d, which has the same key", n, last[n%shareKeys])
+		}
+		last[n%shareKeys] = n
 	}
 	return nil
 }

@@ -56,7 +56,7 @@ func shareGroups(ctx context.Context, opt options, p plan) error {
 
 func (b *shareBench) allRows() []targetRow {
 	d := b.fixedRate.duration
-	return []targetRow{
+	return append([]targetRow{
 		b.rateRow(queueLoad{consumers: 1, partitions: 1, duration: d}, "one consumer", 1),
 		b.rateRow(queueLoad{consumers: 10, partitions: 1, duration: d}, "10 consumers, one partition", 2),
 		b.rateRow(queueLoad{consumers: 100, partitions: 1, duration: d}, "100 consumers, one partition", 2),
@@ -67,7 +67,7 @@ func (b *shareBench) allRows() []targetRow {
 			measure: b.rate(queueLoad{consumers: slowConsumers, partitions: 1, duration: 3 * d, slow: true})},
 		{name: "commits", title: "p99 of offset commits on the same shard, under full load", unit: "ms", atMost: true,
 			baseline: "idle", toBaseline: 2, measure: b.commits},
-	}
+	}, b.keyRows()...)
 }
 
 func (b *shareBench) rateRow(l queueLoad, title string, toKafka float64) targetRow {

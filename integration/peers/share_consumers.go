@@ -36,19 +36,28 @@ type shareMember struct {
 // joinShareGroup starts a new group at the beginning of a topic, and waits until its assignment is stable. No member has fetched yet.
 // The caller closes it.
 func joinShareGroup(ctx context.Context, from destination, name string, consumers int) (*shareGroup, error) {
+	return joinShareGroupWith(ctx, from, name, consumers, []kgo.Opt{kgo.MaxConcurrentFetches(0)})
+}
+
+// joinShareGroupWith takes the options of the members, and further configs of the group.
+func joinShareGroupWith(
+	ctx context.Context, from destination, name string, consumers int, options []kgo.Opt, configs ...client.Setting,
+) (*shareGroup, error) {
 	admin, err := client.Connect(ctx, client.Options{Seeds: from.seeds, Timeout: timeout})
 	if err != nil {
 		return nil, err
 	}
 	defer admin.Close()
-	if _, err := admin.SetOnGroup(ctx, name, []client.Setting{{Name: "share.auto.offset.reset", Value: "earliest"}}, nil); err != nil {
+	configs = append(configs, client.Setting{Name: "share.auto.offset.reset", Value: "earliest"})
+	if _, err := admin.SetOnGroup(ctx, name, configs, nil); err != nil {
 		return nil, fmt.Errorf("configure group %s: %w", name, err)
 	}
 	g := &shareGroup{name: name}
 	for range consumers {
 		m := &shareMember{}
-		m.client, err = kgo.NewClient(kgo.SeedBrokers(from.seeds...), kgo.ShareGroup(name), kgo.ConsumeTopics(from.topic),
-			kgo.MaxConcurrentFetches(0), kgo.ShareAckCallback(m.onAcknowledged))
+		m.client, err = kgo.NewClient(append([]kgo.Opt{
+			kgo.SeedBrokers(from.seeds...), kgo.ShareGroup(name), kgo.ConsumeTopics(from.topic), kgo.ShareAckCallback(m.onAcknowledged),
+		}, options...)...)
 		if err != nil {
 			g.close()
 			return nil, err
