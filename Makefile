@@ -297,7 +297,7 @@ disasters: build ## cause each disaster of docs/operate/disasters.md, and follow
 
 .PHONY: racks
 racks: build ## kill and isolate each of three racks of 6 and 12 nodes, and compare with what topic safety predicts
-	$(LOOP) -run 'TestRack|TestRoles|TestHealthDoesNotBelieve|TestBlankNodeJoins'
+	$(LOOP) -run 'TestRack|LeaderRacks|TestRoles|TestHealthDoesNotBelieve|TestBlankNodeJoins'
 
 .PHONY: low-bandwidth
 low-bandwidth: build ## replicate a burst of large records over links of 6.4 Mbit/s
@@ -498,6 +498,10 @@ bench-console: build ## measure the console's first paint, its scrolling and its
 .PHONY: bench-metadata
 bench-metadata: build ## measure what the check for dead leaders costs healthy partitions, also with 1,000 clients and across 70 ms, on an idle machine
 	$(LOOP) -run TestCostOfCheckingLeaders
+
+.PHONY: bench-racks
+bench-racks: build ## measure commits beside a distant rack, with and without leader.racks, on an idle machine
+	$(LOOP) -run TestLatencyWithADistantRack
 
 .PHONY: bench-balance
 bench-balance: build ## measure the planner with 10,000 partitions, and a client's p99 during a balance, on an idle machine

@@ -31,6 +31,7 @@ type Metric struct {
 func Metrics() ([]Metric, error) {
 	parts := append(newOwnMetrics("", "", nil).all(), newExporter(nil), newHealthMetrics(nil), mirrorMetrics{}, limitMetrics{}, clusterInfo{})
 	parts = append(parts, nodeclock.NewMetrics(nil), newWriteMetrics(nil), shareMetrics{}, tierMetrics{}, &scrub.Scrubber{}, newWALMetrics(""))
+	parts = append(parts, placementMetrics{})
 	for _, more := range [][]prometheus.Collector{
 		audit.Metrics(), controller.Metrics(), coordinator.Metrics(), membership.Metrics(), replica.Metrics(), transport.Metrics(),
 		share.Metrics(), registry.New(registry.Options{}).Collectors(), {rest.New(rest.Options{}).Collector()},

@@ -80,7 +80,7 @@ func (b *Broker) open(ctx context.Context) error {
 	}
 	b.registry.MustRegister(newHealthMetrics(b), newWriteMetrics(b), mirrorMetrics{b}, shareMetrics{b}, clusterInfo{b})
 	b.registry.MustRegister(nodeclock.NewMetrics(b.clock))
-	b.registry.MustRegister(limitMetrics{b}, tierMetrics{b})
+	b.registry.MustRegister(limitMetrics{b}, tierMetrics{b}, placementMetrics{b})
 	b.meter = b.newMeter()
 	b.declared = b.newDeclaredTopics()
 	b.handlers = b.newHandlers()

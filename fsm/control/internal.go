@@ -53,6 +53,7 @@ func (l *planner) grow(t *metadata.Topic, replicas int) bool {
 		}
 		slots--
 		spreadLeader(target, preferred)
+		target = l.image.OrderByRacks(target, l.image.LeaderRacks(t.Configs))
 		l.reassign = append(l.reassign, metadata.Reassignment{Partition: p.ID, PartitionEpoch: p.PartitionEpoch, Target: target})
 	}
 	if changing {

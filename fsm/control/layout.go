@@ -27,6 +27,8 @@ type PartitionLoad struct {
 	Replicas []int32 // preferred leader first
 	Bytes    int64   // of one replica
 	Fixed    bool    // it cannot be moved now
+
+	LeaderRacks metadata.LeaderRacks // of its topic
 }
 
 // Layout is the input of the planner. Its methods do not change it, and equal layouts yield equal plans.
@@ -211,14 +213,15 @@ func (pl *placer) pressure(p *part, h *host) float64 {
 }
 
 // bestHost returns the node for another replica of p, or nil: in the least used rack, the least loaded one of those that welcome it, else
-// of the others. leaving may be nil.
+// of the others. Before the load comes a rack that should lead. leaving may be nil.
 func (pl *placer) bestHost(p *part, leaving *host) (best *host) {
 	for _, h := range pl.eligible {
 		if !h.accepts(p) {
 			continue
 		}
 		if best == nil || cmp.Or(cmp.Compare(pl.crowding(p, h, leaving), pl.crowding(p, best, leaving)),
-			cmp.Compare(h.reluctance(p), best.reluctance(p)), cmp.Compare(pl.pressure(p, h), pl.pressure(p, best))) < 0 {
+			cmp.Compare(h.reluctance(p), best.reluctance(p)), cmp.Compare(p.bestRankWith(h, leaving), p.bestRankWith(best, leaving)),
+			cmp.Compare(pl.pressure(p, h), pl.pressure(p, best))) < 0 {
 			best = h
 		}
 	}

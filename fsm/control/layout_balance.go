@@ -15,7 +15,9 @@ type Tolerance struct {
 }
 
 // Balance spreads partitions over racks, relieves disks that are low, and evens out bytes, replicas and preferred leaders, in that order of
-// priority. Replicas move from nodes above their share to nodes below it, so a plan copies little more than the nodes' surplus. They are
+// priority. Leaders are evened out within leader.racks, by which it orders all replicas.
+//
+// Replicas move from nodes above their share to nodes below it, so a plan copies little more than the nodes' surplus. They are
 // swapped only where that leaves the bytes uneven.
 //
 // Unless Placement.Later counts a move, a balance of the resulting layout plans nothing.
@@ -111,7 +113,8 @@ func (b *leveler) levelPreferred() {
 	off := func(h *host) float64 {
 		return math.Abs(leadersOf(h)-b.meanLeaders) - countSlack(b.tolerance.Share*b.meanLeaders)
 	}
-	if slices.ContainsFunc(b.parts, (*part).changed) || b.uneven(off) {
+	due := func(p *part) bool { return p.changed() || !p.inRackOrder() }
+	if slices.ContainsFunc(b.parts, due) || b.uneven(off) {
 		b.levelLeaders(func(p *part) bool { return !p.Fixed })
 	}
 }
@@ -218,7 +221,7 @@ func (b *leveler) spreading(p *part, held map[*host]int) (from, to *host) {
 			}
 			width := gap(heldBy, src, dst)
 			better := width > widest || width == widest && from != nil && gap(bytesOf, src, dst) > gap(bytesOf, from, to)
-			if better && b.mayMove(p, src, dst) {
+			if better && b.mayLevel(p, src, dst) {
 				from, to, widest = src, dst, width
 			}
 		}
@@ -297,7 +300,7 @@ func (b *leveler) smallest(src, dst *host) *part {
 
 // movable returns the partitions that may move from src to dst, smallest first.
 func (b *leveler) movable(src, dst *host) []*part {
-	return slices.DeleteFunc(slices.Clone(b.bySize[src]), func(p *part) bool { return !b.mayMove(p, src, dst) })
+	return slices.DeleteFunc(slices.Clone(b.bySize[src]), func(p *part) bool { return !b.mayLevel(p, src, dst) })
 }
 
 // closest returns the partition that may move from src to dst whose size is between least and most and closest to ideal, or nil.
@@ -321,7 +324,7 @@ func (b *leveler) closest(src, dst *host, ideal, least, most float64) *part {
 		}
 		p := list[i]
 		list = slices.Delete(list, i, i+1)
-		if b.mayMove(p, src, dst) {
+		if b.mayLevel(p, src, dst) {
 			return p
 		}
 	}

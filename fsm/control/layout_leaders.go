@@ -13,8 +13,10 @@ func (p *part) prefer(h *host) {
 	p.on[0], p.on[i] = h, p.on[0]
 }
 
-// levelLeaders evens out the preferred leaders as far as the replicas of the movable partitions allow. It copies no data.
+// levelLeaders evens out the preferred leaders as far as the replicas of the movable partitions, and their leader.racks, allow. It
+// copies no data.
 func (pl *placer) levelLeaders(movable func(*part) bool) {
+	pl.orderByRacks(movable)
 	for _, topic := range pl.topics {
 		spreadTopicLeaders(topic, movable)
 	}
@@ -42,7 +44,9 @@ func spreadTopicLeaders(topic []*part, movable func(*part) bool) {
 	}
 	for _, p := range topic {
 		src := p.on[0]
-		dst := slices.MinFunc(p.on, func(a, b *host) int { return cmp.Or(cmp.Compare(led[a], led[b]), cmp.Compare(a.Leaders, b.Leaders)) })
+		dst := slices.MinFunc(p.on, func(a, b *host) int {
+			return cmp.Or(p.compareRanks(a, b), cmp.Compare(led[a], led[b]), cmp.Compare(a.Leaders, b.Leaders))
+		})
 		if movable(p) && dst.Eligible && led[src] > led[dst]+1 && src.Leaders > dst.Leaders+1 {
 			p.prefer(dst)
 			led[src]--
@@ -51,7 +55,7 @@ func spreadTopicLeaders(topic []*part, movable func(*part) bool) {
 	}
 }
 
-// leaderGraph has an edge from one node to another for each partition that prefers the first and has a replica on the second.
+// leaderGraph has an edge from one node to another for each partition that prefers the first and may prefer the second.
 type leaderGraph struct {
 	hosts []*host
 	edges map[[2]*host][]*part // stacks; a partition that prefers another node by now is removed when it is met
@@ -59,8 +63,10 @@ type leaderGraph struct {
 
 func (g *leaderGraph) add(p *part) {
 	for _, h := range p.on[1:] {
-		pair := [2]*host{p.on[0], h}
-		g.edges[pair] = append(g.edges[pair], p)
+		if p.mayPrefer(h) {
+			pair := [2]*host{p.on[0], h}
+			g.edges[pair] = append(g.edges[pair], p)
+		}
 	}
 }
 

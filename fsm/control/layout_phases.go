@@ -3,13 +3,16 @@ package control
 import "slices"
 
 // imbalance measures what a balance reduces, most important first. Loads count only outside the tolerance.
-type imbalance [5]float64
+type imbalance [6]float64
 
 func (b *leveler) imbalance() imbalance {
-	var crowding, shortage, bytes, replicas, leaders float64
+	var crowding, shortage, bytes, replicas, unordered, leaders float64
 	for _, p := range b.parts {
 		for _, h := range p.on {
 			crowding += float64(b.crowding(p, h, h))
+		}
+		if !p.inRackOrder() {
+			unordered++
 		}
 	}
 	for _, h := range b.eligible {
@@ -18,7 +21,7 @@ func (b *leveler) imbalance() imbalance {
 		replicas += b.replicasOff(h) * b.replicasOff(h) / h.weight
 		leaders += leadersOf(h) * leadersOf(h)
 	}
-	return imbalance{crowding, shortage, bytes, replicas, leaders}
+	return imbalance{crowding, shortage, bytes, replicas, unordered, leaders}
 }
 
 // attempt runs a phase of a balance, and undoes it unless it has lowered the imbalance. It reports whether the phase was kept.

@@ -76,7 +76,7 @@ func (l *Layout) evacuate(node int32, force bool) (_ Placement, obstacles []stri
 // reconsider redirects a planned replica if another node would be less loaded with it.
 func (pl *placer) reconsider(p *part, target *host) {
 	other := pl.bestHost(p, target)
-	if other == nil || !pl.mayMove(p, target, other) {
+	if other == nil || !pl.mayLevel(p, target, other) {
 		return
 	}
 	without := *target
@@ -96,8 +96,8 @@ func (pl *placer) whyNoHost(p *part) string {
 	return fmt.Sprintf("too few nodes: every live node that stays has a replica of %s already", p.name())
 }
 
-// Resize gives every listed partition a number of replicas, and moves none that stays. A preferred leader stays unless it is not eligible.
-// Errors wrap metadata.ErrInvalidReplication.
+// Resize gives every listed partition a number of replicas, and moves none that stays. A preferred leader stays unless it is not eligible,
+// or leader.racks prefers a new replica. Errors wrap metadata.ErrInvalidReplication.
 func (l *Layout) Resize(replication int) (Placement, error) {
 	placement, err := l.resize(replication)
 	if err == nil {
@@ -131,6 +131,7 @@ func (l *Layout) resize(replication int) (Placement, error) {
 			dst.gain(p)
 		}
 	}
+	pl.orderByRacks((*part).changed)
 	return pl.placement(), nil
 }
 

@@ -41,8 +41,9 @@ func layoutOf(image *metadata.Image, usage Usage, leaving int32) *Layout {
 		})
 	}
 	for t := range image.Topics() {
+		racks := image.LeaderRacks(t.Configs)
 		for _, p := range t.Partitions {
-			load := PartitionLoad{ID: p.ID, Topic: t.Name, Replicas: p.TargetReplicas(), Fixed: reassigned(p)}
+			load := PartitionLoad{ID: p.ID, Topic: t.Name, Replicas: p.TargetReplicas(), Fixed: reassigned(p), LeaderRacks: racks}
 			for _, id := range p.Replicas {
 				load.Bytes = max(load.Bytes, usage[id].Sizes[p.ID])
 			}

@@ -20,7 +20,7 @@ func (s *State) alterTopicConfigs(c TopicConfigChange) error {
 	if err := s.head.CheckTiering(t.Name, t.Tier, configs); err != nil {
 		return err
 	}
-	tierChanges := t.tierChanges(configs)
+	tierChanges, racks := t.tierChanges(configs), s.head.LeaderRacks(t.Configs)
 	t = s.mutableTopic(c.Topic)
 	t.Configs = configs
 	t.ExplicitDefaults = markExplicit(t.ExplicitDefaults, c.Explicit)
@@ -35,6 +35,7 @@ func (s *State) alterTopicConfigs(c TopicConfigChange) error {
 	if tierChanges {
 		s.changeTier(t)
 	}
+	s.reorderAfterChange(t, racks)
 	return nil
 }
 

@@ -38,10 +38,12 @@ func (s *State) alterBrokerConfigs(c BrokerConfigChange) error {
 	if err != nil {
 		return err
 	}
+	racks := s.head.LeaderRacks(nil)
 	alterConfigEntry(s.head.brokerConfigs, c.Broker, c.Set, c.Remove)
 	for _, u := range updates {
 		s.commitUpdate(u)
 	}
+	s.reorderAfterDefault(racks)
 	return nil
 }
 

@@ -69,7 +69,7 @@ var brokerSettingTable = func() []Setting {
 		}
 		s.Topic, s.Name, s.Broker = s.Name, s.BrokerName(), ""
 		s.Initial = initial
-		s.ClusterWide = initial || s.Topic == SettingMinISR || s.Topic == SettingUncleanElection
+		s.ClusterWide = initial || s.Topic == SettingMinISR || s.Topic == SettingUncleanElection || s.Topic == SettingLeaderRacks
 		table = append(table, s)
 	}
 	return sortedSettings(table)
@@ -85,6 +85,9 @@ func LookupBrokerSetting(name string) (*Setting, bool) { return find(brokerSetti
 func BrokerSettingLevel(name string) int32 {
 	if _, share := find(shareBrokerSettings, name); share {
 		return ShareGroupsLevel
+	}
+	if name == SettingLeaderRacks {
+		return LeaderRacksLevel
 	}
 	if name == SettingMaxProducerStates || name == SettingProducerExpiration {
 		return PartialFailureLevel

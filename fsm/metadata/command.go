@@ -167,6 +167,9 @@ type NewTopic struct {
 	Import *Import `json:"import,omitempty"`
 	// Explicit has the names of Topic.ExplicitDefaults. Since metadata level 18.
 	Explicit map[string]bool `json:"explicit,omitempty"`
+	// OrderByRacks orders the replicas by leader.racks. The first of the assignment still leads at first, because only the proposer knows
+	// which nodes are drained. Since metadata level 21.
+	OrderByRacks bool `json:"orderByRacks,omitempty"`
 }
 
 // CreateTopics creates topics; each succeeds or fails independently.
@@ -188,6 +191,8 @@ type MorePartitions struct {
 	Assignment [][]int32      `json:"assignment"`
 	// ImportEpoch is required while the topic is read-only. Since metadata level 11.
 	ImportEpoch int32 `json:"importEpoch,omitempty"`
+	// OrderByRacks is as in NewTopic.
+	OrderByRacks bool `json:"orderByRacks,omitempty"`
 }
 
 // CreatePartitions adds partitions; each topic succeeds or fails independently.

@@ -40,7 +40,8 @@ func TestOnlyTheImporterAddsPartitions(t *testing.T) {
 	id := topicID("t")
 	grow := func(importEpoch int32) error {
 		first := int32(len(w.s.Image().TopicByID(id).Partitions))
-		return w.one(&CreatePartitions{Topics: []MorePartitions{{id, first, [][]int32{{1, 2, 3}}, importEpoch}}})
+		more := MorePartitions{Topic: id, First: first, Assignment: [][]int32{{1, 2, 3}}, ImportEpoch: importEpoch}
+		return w.one(&CreatePartitions{Topics: []MorePartitions{more}})
 	}
 	require.NoError(t, w.apply(&ClaimImports{Topics: []ImportRef{{id, 1}}}).Err)
 	require.ErrorIs(t, grow(NoImport), ErrReadOnly)

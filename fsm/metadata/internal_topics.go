@@ -68,9 +68,11 @@ func NewInternalTopicWithID(i *Image, id record.TopicID, name string, rule Commi
 	if err != nil {
 		return NewTopic{}, err
 	}
+	racks := i.LeaderRacks(nil)
+	i.LeadFromRacks(assignment, racks, start, nil)
 	t := NewTopic{
 		ID: id, Name: name, Assignment: assignment, Rule: s.Rule, Durability: DurabilityDisk, Recovery: RecoverWaitAll,
-		MinISR: s.MinISR,
+		MinISR: s.MinISR, OrderByRacks: len(racks) > 0,
 		Configs: map[string]string{
 			SettingCleanupPolicy: InternalCleanup(name), SettingSegmentBytes: "104857600",
 		},

@@ -100,6 +100,9 @@ const CautiousDrainLevel int32 = 21
 // KeyOrderLevel adds the group config share.delivery.order. A leader at a lower metadata level would deliver in any order.
 const KeyOrderLevel int32 = 21
 
+// LeaderRacksLevel adds the config leader.racks, a change of which reorders replicas, and OrderByRacks of new partitions.
+const LeaderRacksLevel int32 = 21
+
 // NeedsLevel is the lowest finalised metadata level at which a command may be proposed: a node of a lower one could not apply it.
 func NeedsLevel(cmd Command) int32 {
 	need := MinLevel
@@ -133,6 +136,9 @@ func NeedsLevel(cmd Command) int32 {
 		if slices.ContainsFunc(c.Topics, func(m MorePartitions) bool { return m.ImportEpoch != NoImport }) {
 			need = ImportLevel
 		}
+		if slices.ContainsFunc(c.Topics, func(m MorePartitions) bool { return m.OrderByRacks }) {
+			need = LeaderRacksLevel
+		}
 	case *UnsafeElect:
 		if slices.ContainsFunc(c.Elections, func(e UnsafeElection) bool { return e.Fork != nil }) {
 			need = ForkLevel
@@ -165,6 +171,9 @@ func NeedsLevel(cmd Command) int32 {
 
 // NeedsLevel is the lowest metadata level at which such a topic may be created.
 func (n *NewTopic) NeedsLevel() int32 {
+	if setsLeaderRacks(n.Configs) || n.OrderByRacks {
+		return LeaderRacksLevel
+	}
 	if setsAppendConditions(n.Configs) {
 		return AppendConditionsLevel
 	}
@@ -198,6 +207,9 @@ func (n *NewTopic) NeedsLevel() int32 {
 // NeedsLevel is the lowest metadata level at which such a change may be made. A proposer leaves out a rule and a durability that are
 // unchanged.
 func (c *TopicConfigChange) NeedsLevel() int32 {
+	if setsLeaderRacks(c.Set) {
+		return LeaderRacksLevel
+	}
 	if setsAppendConditions(c.Set) {
 		return AppendConditionsLevel
 	}
@@ -230,6 +242,9 @@ func (c *TopicConfigChange) NeedsLevel() int32 {
 
 // NeedsLevel is the lowest metadata level at which such a change may be made.
 func (c *BrokerConfigChange) NeedsLevel() int32 {
+	if setsLeaderRacks(c.Set) {
+		return LeaderRacksLevel
+	}
 	if c.StaticMinISR != 0 {
 		return OperationsLevel
 	}

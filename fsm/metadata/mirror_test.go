@@ -207,7 +207,8 @@ func TestMirrorKeepsWhatALaterUpdateMustNotUndo(t *testing.T) {
 	fresh := MirrorPartition{SourceEpoch: record.NoEpoch, MirrorProgress: MirrorProgress{Behind: true}}
 	w.report("a", MirrorPartitionUpdate{SourceEpoch: new(int32(4)), FirstImportAt: 10, Progress: &MirrorProgress{}})
 	w.report("a", MirrorPartitionUpdate{SourceEpoch: new(int32(3)), FirstImportAt: 20})
-	require.NoError(t, w.one(&CreatePartitions{Topics: []MorePartitions{{topicID("a"), 2, [][]int32{{1, 2, 3}}, 1}}}))
+	third := MorePartitions{Topic: topicID("a"), First: 2, Assignment: [][]int32{{1, 2, 3}}, ImportEpoch: 1}
+	require.NoError(t, w.one(&CreatePartitions{Topics: []MorePartitions{third}}))
 	require.Equal(t, []MirrorPartition{{SourceEpoch: 4, FirstImportAt: 10}, fresh, fresh}, w.mirror().Topics["a"].Partitions)
 
 	require.NoError(t, w.update(UpdateMirror{Time: 5000, Report: &MirrorReport{CheckedAt: 4900, OffsetsAt: 4000, OffsetsHeldBy: "a/1"}}))

@@ -191,7 +191,9 @@ func (s *State) startMove(op *Operation, m PlannedMove) {
 		op.Skipped++
 		return
 	}
-	op.Active = append(op.Active, m) // first, for excludedAfter
+	racks := s.head.LeaderRacks(s.head.TopicByID(m.Partition.Topic).Configs)
+	m.To = s.head.OrderByRacks(m.To, racks) // they may have changed since the plan
+	op.Active = append(op.Active, m)        // first, for excludedAfter
 	if s.reassign(Reassignment{Partition: m.Partition, PartitionEpoch: AnyPartitionEpoch, Target: m.To}) != nil {
 		op.Active = op.Active[:len(op.Active)-1]
 		op.Skipped++

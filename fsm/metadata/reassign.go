@@ -63,6 +63,7 @@ func (s *State) redirect(old *Partition, r *Reassignment) error {
 		return err
 	}
 	next := old.clone()
+	next.Reorder = false // the operator has chosen this order
 	next.Excluded = s.excludedAfter(old, r.Target)
 	if SameSet(r.Target, old.Replicas) {
 		next.Replicas = slices.Clone(r.Target)

@@ -48,7 +48,11 @@ func (s *State) createTopic(n NewTopic) error {
 		}
 	}
 	for i, replicas := range n.Assignment {
-		t.Partitions = append(t.Partitions, s.newPartition(record.PartitionID{Topic: n.ID, Partition: int32(i)}, replicas, &template))
+		p := s.newPartition(record.PartitionID{Topic: n.ID, Partition: int32(i)}, replicas, &template)
+		if n.OrderByRacks {
+			s.orderReplicas(p, t.Configs)
+		}
+		t.Partitions = append(t.Partitions, p)
 	}
 	if t.tierChanges(t.Configs) {
 		s.changeTier(t)
@@ -232,6 +236,9 @@ func (s *State) createPartitions(m MorePartitions) error {
 	t = s.mutableTopic(m.Topic)
 	for i, replicas := range m.Assignment {
 		p := s.newPartition(record.PartitionID{Topic: m.Topic, Partition: int32(have + i)}, replicas, &template)
+		if m.OrderByRacks {
+			s.orderReplicas(p, t.Configs)
+		}
 		t.Partitions = append(t.Partitions, p)
 		s.indexPartition(p)
 		s.addRemoteLog(t, p)

@@ -62,6 +62,9 @@ const (
 
 // commit stores next as the record after old: it computes the ELR and raises the epochs. The caller must not change next afterwards.
 func (s *State) commit(old, next *Partition, lost lostIn, bump epochBump) {
+	if next.Reorder && next.Change() == NoChange {
+		s.orderReplicas(next, s.head.TopicByID(next.ID.Topic).Configs)
+	}
 	next.ISR = inReplicaOrder(next, next.ISR)
 	next.ELR = elr(old, next, lost)
 	pruneMissing(old, next, lost)

@@ -159,6 +159,9 @@ type Partition struct {
 	// Throttle limits the copy to the replicas in Adding, from PartialFailureLevel on.
 	Throttle *CopyThrottle `json:"throttle,omitempty"`
 
+	// Reorder means that leader.racks has changed during the present change, at whose end the replicas are ordered. From LeaderRacksLevel on.
+	Reorder bool `json:"reorder,omitempty"`
+
 	// ImportEpoch identifies the latest importer, and is NoImport if the partition never had one. From ImportLevel on.
 	ImportEpoch int32 `json:"importEpoch,omitempty"`
 	// PromotionEpoch is the first leader epoch in which an imported partition was writable; 0 before that.

@@ -277,7 +277,7 @@ func (h *Handlers) planAlteration(img *metadata.Image, a *alteration) (metadata.
 	}
 	change.Topic, change.ImportEpoch = t.ID, a.importEpoch
 	dynamic := img.DynamicConfigs(metadata.NoNode).ForTopic(t.Name)
-	change.Set, change.Remove, err = a.changes(t.Configs, func(e edit) (string, error) { return h.acceptEdit(t, e) })
+	change.Set, change.Remove, err = a.changes(t.Configs, func(e edit) (string, error) { return h.acceptEdit(dynamic, t, e) })
 	if err != nil {
 		return change, err
 	}
@@ -321,13 +321,12 @@ func (h *Handlers) planAlteration(img *metadata.Image, a *alteration) (metadata.
 }
 
 // acceptEdit returns the value that an edit gives to a setting of a topic.
-func (h *Handlers) acceptEdit(t *metadata.Topic, e edit) (string, error) {
+func (h *Handlers) acceptEdit(dynamic metadata.DynamicConfigs, t *metadata.Topic, e edit) (string, error) {
 	s, known := metadata.LookupSetting(e.name)
 	if !known {
 		return "", fmt.Errorf("%w: topics have no setting %q", metadata.ErrInvalidConfig, e.name)
 	}
-	// No list inherits a dynamic default.
-	value, err := e.applyTo(s, func() string { return h.describeSetting(s, t.Configs, metadata.DynamicConfigs{}, 0).value })
+	value, err := e.applyTo(s, func() string { return h.describeSetting(s, t.Configs, dynamic, 0).value })
 	if err == nil {
 		_, err = s.Accept(value)
 	}

@@ -160,6 +160,8 @@ func (h *Handlers) planIncrease(r *transport.Request, img *metadata.Image, t req
 		}
 		return more, nil
 	}
-	more.Assignment, err = h.place(img, added, replication)
+	racks := img.LeaderRacks(topic.Configs)
+	more.OrderByRacks = len(racks) > 0
+	more.Assignment, err = h.place(img, added, replication, racks)
 	return more, err
 }

@@ -340,8 +340,9 @@ func (h *Handlers) assignReplicas(img *metadata.Image, n *metadata.NewTopic, t *
 	if replication == -1 {
 		replication = h.defaultReplicationFactor(img)
 	}
-	placed, err := h.place(img, int(partitions), replication)
-	n.Assignment = placed
+	racks := img.LeaderRacks(n.Configs)
+	placed, err := h.place(img, int(partitions), replication, racks)
+	n.Assignment, n.OrderByRacks = placed, len(racks) > 0
 	return err
 }
 

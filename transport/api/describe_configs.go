@@ -169,10 +169,16 @@ func (h *Handlers) topicEntries(img *metadata.Image, t *metadata.Topic) []config
 	restored := h.restoredConfigs(dynamic, t)
 	var l []configEntry
 	for _, s := range metadata.Settings() {
-		if _, set := t.Configs[s.Name]; s.Unlisted && !set {
+		defaults := dynamic
+		if s.Name == metadata.SettingLeaderRacks { // the one default that internal topics follow
+			defaults = img.DynamicConfigs(metadata.NoNode)
+		}
+		_, set := t.Configs[s.Name]
+		_, inherited := defaults.Get(s.Broker)
+		if s.Unlisted && !set && !inherited {
 			continue
 		}
-		d := h.describeSetting(&s, own, dynamic, minISR).withInitialConfig(&s, restored, t.ExplicitDefaults, dynamic)
+		d := h.describeSetting(&s, own, defaults, minISR).withInitialConfig(&s, restored, t.ExplicitDefaults, dynamic)
 		e := configEntry{name: s.Name, doc: s.Documentation(), kind: kmsg.ConfigType(s.Type), describedSetting: d}
 		if d.source == kmsg.ConfigSourceDynamicTopicConfig && d.value != s.Default {
 			e.noEffect = s.NoEffect

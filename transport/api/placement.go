@@ -18,7 +18,7 @@ func (h *Handlers) diskIsFull(node int32) bool {
 }
 
 // place assigns replicas to new partitions. It avoids nodes that are drained, short of disk space or at their partition limit.
-func (h *Handlers) place(img *metadata.Image, partitions, replication int) ([][]int32, error) {
+func (h *Handlers) place(img *metadata.Image, partitions, replication int, racks metadata.LeaderRacks) ([][]int32, error) {
 	reporter, reports := h.Controller.(fitnessReporter)
 	limits := map[int32]metadata.PlacementLimit{}
 	for b := range img.ReplicaHosts() {
@@ -34,5 +34,7 @@ func (h *Handlers) place(img *metadata.Image, partitions, replication int) ([][]
 		}
 		limits[b.ID] = limit
 	}
-	return metadata.PlaceWithin(img, partitions, replication, rand.Uint64(), limits)
+	assignment, err := metadata.PlaceWithin(img, partitions, replication, rand.Uint64(), limits)
+	img.LeadFromRacks(assignment, racks, rand.Uint64(), limits)
+	return assignment, err
 }

@@ -46,6 +46,9 @@ func (c *Client) resize(ctx context.Context, names []string, replication int, ra
 	if err != nil {
 		return nil, err
 	}
+	if err := c.fillConfigs(ctx, topics); err != nil { // a resize needs no permission for that
+		c.gap(err, "the replicas are not ordered by %s", metadata.SettingLeaderRacks)
+	}
 	out := []TopicResult{}
 	for i := range topics {
 		t := &topics[i]
@@ -62,6 +65,7 @@ func (c *Client) resize(ctx context.Context, names []string, replication int, ra
 			}
 			layout.Partitions = append(layout.Partitions, control.PartitionLoad{
 				ID: record.PartitionID{Partition: p.Number}, Topic: t.Name, Replicas: replicas, Bytes: size,
+				LeaderRacks: metadata.SplitList(t.Configs[metadata.SettingLeaderRacks]),
 			})
 		}
 		placement, err := layout.Resize(replication)

@@ -35,6 +35,10 @@ type NodeFacts struct {
 	MaxReplicas  int             `json:"maxReplicas,omitempty"`  // limits.partitions_max
 	PausedCopies int             `json:"pausedCopies,omitempty"` // new replicas that wait for disk space
 
+	LeadersByPreference int `json:"leadersByPreference,omitempty"` // its leaderships of topics whose leader.racks lists its rack
+	// UnknownLeaderRacks are the racks in leader.racks that no broker has, each with a topic that lists it, or "" for the default.
+	UnknownLeaderRacks map[string]string `json:"unknownLeaderRacks,omitempty"`
+
 	Clock *ClockFacts `json:"clock,omitempty"` // absent from earlier releases
 
 	Writes WriteFacts `json:"writes,omitzero"`

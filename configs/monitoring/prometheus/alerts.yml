@@ -72,7 +72,8 @@ groups:
           runbook_url: http://localhost:8081/docs.html?page=runbooks#no-controller
       - alert: CordwoodLeaderSkew
         expr: |
-          max by (job, namespace, cluster) (cordwood_leaders) - min by (job, namespace, cluster) (cordwood_leaders)
+          max by (job, namespace, cluster) (cordwood_leaders - cordwood_leaders_by_preference or cordwood_leaders)
+          - min by (job, namespace, cluster) (cordwood_leaders)
           > clamp_min(0.3 * avg by (job, namespace, cluster) (cordwood_leaders), 3)
         for: 30m
         labels: { severity: info }

@@ -130,6 +130,7 @@ func JudgeHealth(v *View, facts, fenced []NodeFacts) *Health {
 	h.addWrites(v, facts, fenced)
 	h.addCatchUps(v.Topics, facts)
 	h.addSkew(v, facts)
+	h.addUnknownLeaderRacks(v, facts)
 	h.addRacks(v)
 	return h
 }

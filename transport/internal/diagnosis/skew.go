@@ -1,7 +1,6 @@
 package diagnosis
 
 import (
-	"cmp"
 	"fmt"
 	"maps"
 	"slices"
@@ -13,6 +12,9 @@ const (
 	LeaderSkew = "leader-skew" // one node leads many more partitions than another
 	DiskSkew   = "disk-skew"   // one node stores many more bytes than another, for the size of its disk
 )
+
+// UnknownLeaderRack is the warning that leader.racks lists a rack that no node has.
+const UnknownLeaderRack = "unknown-leader-rack"
 
 // A difference between two nodes is skew if it exceeds both a share of the average and an absolute minimum.
 const (
@@ -26,8 +28,10 @@ const leadersReturnWithin = time.Minute
 
 // nodeLoad is the number of leaders on one node.
 type nodeLoad struct {
-	node   int32
-	amount int64
+	node         int32
+	rack         string
+	amount       int64
+	byPreference int64 // the part of amount that leader.racks keeps in its rack
 }
 
 // addSkew warns about uneven load. Failures and reassignments cause temporary skew, so it reports none during those.
@@ -37,7 +41,7 @@ func (h *Health) addSkew(v *View, facts []NodeFacts) {
 	if !v.settled() {
 		return
 	}
-	if most, least, skewed := findSkew(leaderLoads(v, facts), minLeaderSkew); skewed {
+	if most, least, skewed := findLeaderSkew(leaderLoads(v, facts)); skewed {
 		h.warn(LeaderSkew, fmt.Sprintf("node %d leads %d partitions, node %d leads %d", most.node, most.amount, least.node, least.amount))
 	}
 	var details []string
@@ -69,7 +73,11 @@ func leaderLoads(v *View, facts []NodeFacts) (loads []nodeLoad) {
 		// A balance gives a small disk few replicas, and its node cannot lead more than those.
 		tooSmall := replicas >= leaders && replicas*capacities[n.ID]*float64(len(v.Nodes)) < leaders*capacity
 		if !tooSmall {
-			loads = append(loads, nodeLoad{n.ID, int64(n.Leaders)})
+			load := nodeLoad{node: n.ID, rack: n.Rack, amount: int64(n.Leaders)}
+			if i := slices.IndexFunc(facts, func(f NodeFacts) bool { return f.Node == n.ID }); i >= 0 {
+				load.byPreference = int64(facts[i].LeadersByPreference)
+			}
+			loads = append(loads, load)
 		}
 	}
 	return loads
@@ -97,16 +105,43 @@ func (v *View) settled() bool {
 	return true
 }
 
-// findSkew returns the nodes with the most and the least load.
-func findSkew(loads []nodeLoad, minimum int64) (most, least nodeLoad, skewed bool) {
-	if len(loads) == 0 {
+// findLeaderSkew returns the two nodes whose leaders differ most. Between racks, only those count that leader.racks lets the busier node
+// give away.
+func findLeaderSkew(loads []nodeLoad) (most, least nodeLoad, skewed bool) {
+	var sum, widest int64
+	for _, src := range loads {
+		sum += src.amount
+		for _, dst := range loads {
+			difference := src.amount - dst.amount
+			if src.rack != dst.rack {
+				difference -= src.byPreference
+			}
+			if difference > widest {
+				most, least, widest = src, dst, difference
+			}
+		}
+	}
+	if widest == 0 {
 		return most, least, false
 	}
-	var sum int64
-	for _, l := range loads {
-		sum += l.amount
+	average := max(sum/int64(len(loads)), (most.byPreference+least.byPreference)/2)
+	return most, least, widest > max(minLeaderSkew, average*skewPercent/100)
+}
+
+// addUnknownLeaderRacks warns about the racks in leader.racks that no node has, which are usually typos.
+func (h *Health) addUnknownLeaderRacks(v *View, facts []NodeFacts) {
+	i := slices.IndexFunc(facts, func(f NodeFacts) bool { return f.Node == v.Controller })
+	if i < 0 {
+		return
 	}
-	byAmount := func(a, b nodeLoad) int { return cmp.Compare(a.amount, b.amount) }
-	most, least = slices.MaxFunc(loads, byAmount), slices.MinFunc(loads, byAmount)
-	return most, least, most.amount-least.amount > max(minimum, sum/int64(len(loads))*skewPercent/100)
+	unknown := facts[i].UnknownLeaderRacks
+	var details []string
+	for _, rack := range slices.Sorted(maps.Keys(unknown)) {
+		where := "the cluster's default"
+		if topic := unknown[rack]; topic != "" {
+			where = "topic " + topic
+		}
+		details = append(details, fmt.Sprintf("%s lists rack %q", where, rack))
+	}
+	h.warn(UnknownLeaderRack, details...)
 }

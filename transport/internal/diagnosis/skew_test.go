@@ -51,6 +51,14 @@ func TestSkewIsAWarning(t *testing.T) {
 			then(v, facts)
 		}
 	}
+	preferred := func(counts ...int) func(*View, []NodeFacts) {
+		return func(v *View, facts []NodeFacts) {
+			for i, n := range counts {
+				v.Nodes[i].Leaders += n
+				facts[i].LeadersByPreference = n
+			}
+		}
+	}
 	displaced := func(uptime time.Duration) func(*View, []NodeFacts) {
 		return func(v *View, facts []NodeFacts) {
 			v.Nodes[0].Leaders, v.Topics[0].Partitions[0].Leader, facts[0].Up = 0, 2, uptime.Milliseconds()
@@ -66,6 +74,12 @@ func TestSkewIsAWarning(t *testing.T) {
 		{"30% of the average", leaders(23, 17), "", ""},
 		{"over 30%", leaders(24, 17, 19), LeaderSkew, "node 1 leads 24 partitions, node 2 leads 17"},
 		{"few partitions", leaders(3, 0, 0, 0), "", ""},
+		{"a preferred rack", inRacks(preferred(90, 100), "a", "a", "b", "c"), "", ""},
+		{"within a preferred rack", inRacks(preferred(10, 100), "a", "a", "b", "c"), LeaderSkew, "node 2 leads 120 partitions, node 1 leads 30"},
+		{"beside a preferred rack", inRacks(func(v *View, f []NodeFacts) { leaders(0, 0, 80, 0)(v, f); preferred(90, 90)(v, f) },
+			"a", "a", "b", "c"), LeaderSkew, "node 3 leads 80 partitions, node 4 leads 0"},
+		{"an unknown rack", func(_ *View, f []NodeFacts) { f[0].UnknownLeaderRacks = map[string]string{"x": ""} },
+			UnknownLeaderRack, `the cluster's default lists rack "x"`},
 		{"a drained node", func(v *View, f []NodeFacts) { v.Nodes[0].Leaders, f[0].Drained = 0, true }, "", ""},
 		{"a restarted node", displaced(time.Second), "", ""},
 		{"leaders did not return", displaced(time.Minute), LeaderSkew, "node 2 leads 20 partitions, node 1 leads 0"},
