@@ -123,6 +123,7 @@ func newConfigCheck(a *cli.App) *cobra.Command {
 				a.NoteConfigWarnings(sources.MissingFiles())
 				a.NoteConfigWarnings(configs.SecurityWarnings(cfg, sources))
 				a.NoteConfigWarnings(configs.RetentionWarnings(cfg, sources))
+				a.NoteConfigWarnings(sources.UnexpandedValues())
 			}
 			var invalid configs.ValidationErrors
 			ok := errors.As(err, &invalid)

@@ -50,6 +50,9 @@ watches it. While its node is listed, the node is stopped and the process serves
 			for _, w := range configs.RetentionWarnings(cfg, sources) {
 				logger.Warn("a retention setting deletes everything", "reason", w.Text)
 			}
+			for _, w := range sources.UnexpandedValues() {
+				logger.Warn("a setting is taken literally", "reason", w.Text)
+			}
 			if err := recordTranslation(sources, logger); err != nil {
 				return err
 			}
