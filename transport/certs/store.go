@@ -83,10 +83,10 @@ func (s *Store) load(old *loaded) (*loaded, error) {
 		return nil, fmt.Errorf("%s and %s: %w", s.files.Cert, s.files.Key, err)
 	}
 	if l.notAfter = pair.Leaf.NotAfter; time.Now().After(l.notAfter) {
-		return nil, fmt.Errorf("%s: the certificate expired on %s", s.files.Cert, l.notAfter.Format(time.DateTime))
+		return nil, fmt.Errorf("%s: the certificate expired on %s", s.files.Cert, l.notAfter.UTC().Format(time.RFC3339))
 	}
 	if from := pair.Leaf.NotBefore; old != nil && time.Now().Before(from) {
-		return nil, fmt.Errorf("%s: the certificate is not valid before %s", s.files.Cert, from.Format(time.DateTime))
+		return nil, fmt.Errorf("%s: the certificate is not valid before %s", s.files.Cert, from.UTC().Format(time.RFC3339))
 	}
 	l.config = &tls.Config{
 		MinVersion: tls.VersionTLS12, Certificates: []tls.Certificate{pair}, ClientAuth: s.files.Auth,

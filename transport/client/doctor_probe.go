@@ -133,7 +133,8 @@ func (e *endpoint) probeTransport(ctx context.Context, s *Security) {
 	if e.chain = state.PeerCertificates; len(state.VerifiedChains) > 0 {
 		e.chain = slices.MaxFunc(state.VerifiedChains, func(a, b []*x509.Certificate) int { return chainEnd(a).Compare(chainEnd(b)) })
 	}
-	e.passed(hopTLS, "%s; %s, valid until %s", tls.VersionName(state.Version), e.chain[0].Subject, chainEnd(e.chain).Format(time.DateOnly))
+	e.passed(hopTLS, "%s; %s, valid until %s", tls.VersionName(state.Version), e.chain[0].Subject,
+		chainEnd(e.chain).UTC().Format(time.RFC3339))
 }
 
 // chainEnd returns when the first certificate of a chain expires.

@@ -181,10 +181,10 @@ func addDevNode(a *cli.App, v *certDevView, name string, till time.Time) error {
 		return cli.NewFailure(cli.ExitConfig, "%s and %s: %w", v.CA, v.CAKey, err)
 	}
 	if expiry := ca.NotAfter(); expiry.Before(time.Now()) {
-		return cli.NewFailure(cli.ExitConfig, "%s: the CA expired on %s", v.CA, expiry.Format(time.DateOnly))
+		return cli.NewFailure(cli.ExitConfig, "%s: the CA expired on %s", v.CA, expiry.UTC().Format(time.RFC3339))
 	} else if expiry.Before(till) {
 		till, v.Ends = expiry, expiry.UTC().Format(time.RFC3339)
-		a.Note("the certificate expires with the CA, on %s", expiry.Format(time.DateOnly))
+		a.Note("the certificate expires with the CA, on %s", v.Ends)
 	}
 	cert, key, err := issueNode(ca, v.Hosts, till)
 	if err != nil {
