@@ -12,6 +12,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/fsm/metadata"
 	"cordwood/transport/dialect"
 	"cordwood/transport/internal/diagnosis"
 )
@@ -71,6 +72,9 @@ type usage struct {
 	groupsErr  error         // why groups are unknown
 	watched    time.Duration // required observation period
 	now        time.Time
+
+	protected     bool  // by deletion.protection
+	protectionErr error // why that is unknown
 }
 
 // nodeUsage is one node's report, or the reason why it is missing.
@@ -101,8 +105,36 @@ func (c *Client) TopicUsers(ctx context.Context, topic string, watched time.Dura
 		return nil, err
 	}
 	u.groups, u.groupsErr = c.allGroups(ctx)
+	u.protected, u.protectionErr = c.isProtected(ctx, topic)
 	u.now = time.Now()
 	return u.evaluate(), nil
+}
+
+// isProtected reports whether a topic has deletion.protection.
+func (c *Client) isProtected(ctx context.Context, topic string) (bool, error) {
+	ctx, cancel := context.WithTimeout(ctx, c.nodeTimeout())
+	defer cancel()
+	resp, err := hedged(ctx, func(ctx context.Context) (*kmsg.DescribeConfigsResponse, error) {
+		req := kmsg.NewPtrDescribeConfigsRequest()
+		req.Resources = []kmsg.DescribeConfigsRequestResource{
+			{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic, ConfigNames: []string{metadata.SettingDeletionProtection}},
+		}
+		return req.RequestWith(ctx, c.Client)
+	})
+	if err != nil {
+		return false, err
+	}
+	for _, r := range resp.Resources {
+		if err := Refused(topic, r.ErrorCode, r.ErrorMessage); err != nil {
+			return false, err
+		}
+		for _, cfg := range r.Configs {
+			if cfg.Name == metadata.SettingDeletionProtection && cfg.Value != nil {
+				return *cfg.Value == "true", nil
+			}
+		}
+	}
+	return false, nil
 }
 
 // usageOf queries each node, for a second at most.
@@ -214,6 +246,9 @@ func (u *usage) evaluate() *TopicUsers {
 		out.Verdict, out.Reason = TopicUnknown, why
 	} else {
 		out.Verdict, out.Reason = TopicUnused, idle
+		if u.protectionErr != nil { // the verdict can do without it, because the cluster refuses to delete a protected topic
+			out.Reason += "; whether it has deletion.protection is unknown"
+		}
 	}
 	return out
 }
@@ -222,6 +257,9 @@ func (u *usage) evaluate() *TopicUsers {
 func (u *usage) whyUsed(t *TopicUsers, idle string) string {
 	if u.internal {
 		return "Cordwood itself uses it"
+	}
+	if u.protected {
+		return "it has deletion.protection=true"
 	}
 	if len(t.Users) > 0 {
 		x := &t.Users[0]

@@ -64,8 +64,8 @@ func newTopicUsers(a *cli.App) *cobra.Command {
 		Long: `Show which clients write to a topic and read from it, and whether it is safe to delete.
 
 A topic is safe to delete if no client has used it since the nodes started, and no group is subscribed to it or keeps offsets
-in it. Nodes track clients in memory, so a restart resets the observation period. The verdict names that period, and
-is "not known" while a node does not respond, or if the nodes have watched for less than --watched.
+in it, and it has no deletion.protection. Nodes track clients in memory, so a restart resets the observation period. The verdict
+names that period, and is "not known" while a node does not respond, or if the nodes have watched for less than --watched.
 
 Reading with ` + "`cordwood consume`" + ` counts as use. Replication and metadata requests do not.
 
