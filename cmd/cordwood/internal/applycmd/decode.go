@@ -30,9 +30,9 @@ type decoder struct {
 	values int
 }
 
-// decodeFile reads no other file, and leaves the values to check.
+// decodeFile merges the YAML documents of a file. It reads no other file, and leaves the values to check.
 func decodeFile(path string, raw []byte) (*File, error) {
-	f := &File{}
+	f := newFile()
 	text, err := textfile.Decode(raw)
 	if err != nil {
 		return nil, cli.NewFailure(cli.ExitConfig, "%s: %v", path, err)
@@ -53,19 +53,21 @@ func decodeFile(path string, raw []byte) (*File, error) {
 		switch {
 		case errors.Is(err, io.EOF) && !decoded: // as a failed export leaves it; --check must not pass
 			return nil, cli.NewFailure(cli.ExitConfig, "%s is empty", path)
-		case errors.Is(err, io.EOF) && f.APIVersion != "" && f.APIVersion != cli.APIVersion:
-			return nil, cli.NewFailure(cli.ExitConfig, "%s: apiVersion is %q, and this release reads only %s", path, f.APIVersion, cli.APIVersion)
 		case errors.Is(err, io.EOF):
 			return f, nil
 		case err != nil:
 			return nil, syntaxError(path, string(text), err)
 		case isNull(document.Content[0]):
 			continue
-		case decoded:
-			return nil, position{path, document.Line}.errorf("a second YAML document begins: put everything into one")
 		}
-		root := document.Content[0]
-		if err := d.decode(entry{"the file", root.Line, root}, reflect.ValueOf(f).Elem()); err != nil {
+		root, part := document.Content[0], &File{}
+		if err := d.decode(entry{"the file", root.Line, root}, reflect.ValueOf(part).Elem()); err != nil {
+			return nil, err
+		}
+		if part.APIVersion != "" && part.APIVersion != cli.APIVersion {
+			return nil, cli.NewFailure(cli.ExitConfig, "%s: apiVersion is %q, and this release reads only %s", path, part.APIVersion, cli.APIVersion)
+		}
+		if err := f.add(part); err != nil {
 			return nil, err
 		}
 		decoded = true

@@ -91,7 +91,7 @@ func TestInvalidFilesNameLineAndCause(t *testing.T) {
 		"topics:\n\ta:":                                                 "line 2 is indented with a tab",
 		"```yaml\ntopics:\n```":                                         "line 1 is a Markdown fence",
 		"users:\u00a0a\n  b: c":                                         "line 1 has a no-break space",
-		"topics: {}\n---\nusers: {}":                                    "f:2: a second YAML document begins",
+		"topics: {t: }\n---\ntopics: {t: {partitions: 2}}":              "f:3: topic t is declared differently in f:1",
 		"topics:\n  caf\xe9:":                                           "f:2: the line is not valid UTF-8",
 		"topics:\n  a b:":                                               "f:2: ",
 		"topics:\n  _schemas:":                                          "f:2: _schemas is an internal topic",

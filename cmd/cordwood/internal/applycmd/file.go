@@ -25,6 +25,10 @@ type File struct {
 	needsACLs *position // the first entry that does; set by check
 }
 
+func newFile() *File {
+	return &File{Topics: map[string]*topic{}, Users: map[string]*user{}, Groups: map[string]*group{}, Schemas: map[string]*subject{}}
+}
+
 func (f *File) empty() bool {
 	return len(f.Topics)+len(f.Users)+len(f.ACLs)+len(f.Quotas)+len(f.Groups)+len(f.Schemas) == 0
 }

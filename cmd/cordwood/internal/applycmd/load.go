@@ -15,7 +15,7 @@ import (
 
 // Load reads files and directories as one file, and validates it. The path - stands for standard input.
 func Load(a *cli.App, paths ...string) (*File, error) {
-	all := &File{Topics: map[string]*topic{}, Users: map[string]*user{}, Groups: map[string]*group{}, Schemas: map[string]*subject{}}
+	all := newFile()
 	for i, path := range paths {
 		if slices.Contains(paths[:i], path) { // a pipe can be read only once
 			continue
@@ -83,6 +83,11 @@ func (f *File) include(a *cli.App, path string) error {
 	if err != nil {
 		return err
 	}
+	return f.add(part)
+}
+
+// add merges another file or YAML document into f.
+func (f *File) add(part *File) error {
 	f.Incomplete = append(f.Incomplete, part.Incomplete...)
 	f.ACLs = append(f.ACLs, part.ACLs...)
 	isKnown := func(q *quota) bool {

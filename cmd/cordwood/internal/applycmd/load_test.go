@@ -62,3 +62,15 @@ func TestLoadRefusesConflictsBetweenFiles(t *testing.T) {
 	_, err := Load(&cli.App{}, "b", t.TempDir())
 	require.ErrorContains(t, err, "has no file that ends in")
 }
+
+func TestLoadMergesTheDocumentsOfAFile(t *testing.T) {
+	const grant = "acls: [{principal: 'User:a', resource: topic, name: a, operations: read}]\n"
+	text := "---\ntopics: {a: , shared: }\n" + grant + "---\n# nothing\n---\napiVersion: v1\ntopics: {b: , shared: }\n" + grant + "...\n"
+	f, err := Load(&cli.App{In: strings.NewReader(text)}, "-")
+	require.NoError(t, err)
+	require.Equal(t, []string{"a", "b", "shared"}, cli.SortedKeys(f.Topics))
+	require.Len(t, f.ACLs, 2)
+
+	_, err = Load(&cli.App{In: strings.NewReader("apiVersion: v2\n---\napiVersion: v1\n")}, "-")
+	require.ErrorContains(t, err, `apiVersion is "v2"`)
+}
