@@ -310,6 +310,9 @@ func TestExitCodes(t *testing.T) {
 		if r.code != c.code || !strings.Contains(r.err, c.err) {
 			t.Errorf("%s: exit code %d, want %d: %s", c.args, r.code, c.code, r.err)
 		}
+		if strings.HasSuffix(c.args, "--yes") && strings.HasPrefix(r.err, "cluster fake-cluster at ") {
+			_, r.err, _ = strings.Cut(r.err, "\n")
+		}
 		if c.code != cli.ExitDone && c.code != cli.ExitConfig && !strings.HasPrefix(r.err, "error: ") {
 			t.Errorf("%s: %q does not begin with error:", c.args, r.err)
 		}

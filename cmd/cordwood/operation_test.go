@@ -17,6 +17,7 @@ import (
 // operating starts a controller that responds with a status, or like an earlier release if that is nil. It returns the requests.
 func operating(t *testing.T, status *dialect.OperationStatus) (*clienttest.Fake, chan dialect.OperationRequest) {
 	f, got := clienttest.Start(t, "127.0.0.1:0"), make(chan dialect.OperationRequest, 10)
+	f.Handle(kmsg.DescribeCluster, func(r kmsg.Request) kmsg.Response { return r.ResponseKind() })
 	f.Handle(kmsg.AlterPartitionAssignments, func(r kmsg.Request) kmsg.Response {
 		field, _ := dialect.Field(&r.(*kmsg.AlterPartitionAssignmentsRequest).UnknownTags, dialect.TagOperation)
 		q, err := dialect.DecodeOperationRequest(field)

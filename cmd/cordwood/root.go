@@ -36,7 +36,7 @@ func newRoot(a *cli.App) *cobra.Command {
 		RunE:             func(cmd *cobra.Command, _ []string) error { return cmd.Help() },
 	}
 	root.SetVersionTemplate("cordwood {{.Version}}\n")
-	root.SetFlagErrorFunc(func(_ *cobra.Command, err error) error { return cli.Usage(err.Error()) })
+	root.SetFlagErrorFunc(flagError)
 	a.RegisterFlags(root.PersistentFlags())
 	root.AddCommand(
 		admincmd.NewTopicCommand(a), admincmd.NewPartitionCommand(a), admincmd.NewGroupCommand(a), admincmd.NewTxnCommand(a),
@@ -56,6 +56,7 @@ func newRoot(a *cli.App) *cobra.Command {
 	eachCommand(root, addStandardVerbs)
 	eachCommand(root, addYesShorthand)
 	eachCommand(root, cli.DescribeSafeguards)
+	eachCommand(root, pointToCommands)
 	acceptKafkaFlags(root)
 	registerCompletions(a, root)
 	eachCommand(root, recordFlagValues)
@@ -70,7 +71,11 @@ func newRoot(a *cli.App) *cobra.Command {
 		if err := checkFlagValues(a, cmd); err != nil {
 			return err
 		}
-		return a.ConvertConfigFlag(cmd)
+		if err := a.ConvertConfigFlag(cmd); err != nil {
+			return err
+		}
+		warnOfUnits(a, cmd)
+		return a.GuardCluster(cmd)
 	}
 	return root
 }

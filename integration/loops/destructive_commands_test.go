@@ -54,6 +54,7 @@ func TestDestructiveCommandsDoWhatTheirHelpSays(t *testing.T) {
 	type command struct {
 		line   string
 		before func()
+		says   string            // on standard error, with just these permissions
 		spare  string            // a resource that needs no permission in the state that the test sets up
 		after  map[string]string // what its audit record must have
 	}
@@ -67,11 +68,12 @@ func TestDestructiveCommandsDoWhatTheirHelpSays(t *testing.T) {
 	}
 	commands := []command{
 		{line: "topic delete-records orders --before 1 --yes"},
-		{line: "topic alter orders -c retention.ms=86400000"},
+		{line: "topic alter orders -c retention.ms=86400000", says: "deletes from orders (amount unknown)"},
 		{line: "group reset billing orders/0 --to end --yes"},
-		{line: "group delete billing --yes"},
+		{line: "group delete-offsets audit orders --yes", before: func() { c.CommitOffset("audit", "orders", 1) }},
+		{line: "group delete billing --yes", says: "deleting group billing (amount unknown)"},
 		{line: "txn abort --partition orders/0 --yes", before: func() { c.BeginTransaction("orders", "open") }},
-		{line: "topic delete orders --yes"},
+		{line: "topic delete orders --yes", says: "deleting topic orders ("},
 		{line: "acl remove --user carol --yes"},
 		{line: "quota remove --user carol"},
 		{line: "user remove carol --yes"},
@@ -103,7 +105,8 @@ func TestDestructiveCommandsDoWhatTheirHelpSays(t *testing.T) {
 			e2e.StartNode(t, c.Node(4))
 			e2e.AwaitUnfenced(t, c.Node(1), c.Node(4), e2e.LongWait)
 		}},
-		{line: "node decommission 5 --accept-data-loss --yes --throttle off", after: map[string]string{"acceptDataLoss": "true"}},
+		{line: "node decommission 5 --accept-data-loss --yes --throttle off", after: map[string]string{"acceptDataLoss": "true"},
+			says: "decommissioning node 5 ("},
 		{line: "node remove 3 --yes", before: lose(3)},
 	}
 
@@ -163,9 +166,11 @@ func TestDestructiveCommandsDoWhatTheirHelpSays(t *testing.T) {
 			}
 		}
 		user, began := userWith(s.grants), time.Now().Truncate(time.Millisecond)
-		if r := run(user); !assert.Zero(t, r.Code, r.String()) {
+		r := run(user)
+		if !assert.Zero(t, r.Code, r.String()) {
 			continue
 		}
+		assert.Contains(t, r.Stderr, cmd.says)
 		e2e.Await(t, 20*time.Second, "the audit record of "+cmd.line, func() error {
 			events := c.CLIf("audit --since beginning --user %s -o json", user).Stdout
 			for line := range strings.Lines(events) {

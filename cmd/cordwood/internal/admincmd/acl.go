@@ -125,6 +125,7 @@ func newACLAdd(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
+			warnOfACLNames(cmd.Context(), a, rules)
 			return a.ShowResult(cmd.Context(), &aclsView{}, func(ctx context.Context, c *client.Client) (cli.View, error) {
 				if err := c.AddAccessRules(ctx, rules); err != nil {
 					return nil, err
@@ -135,4 +136,19 @@ func newACLAdd(a *cli.App) *cobra.Command {
 		}}, &aclsView{})
 	flags.Register(a, cmd)
 	return cmd
+}
+
+// warnOfACLNames warns of principals and patterns that narrowly miss what exists. What cannot be listed is not compared.
+func warnOfACLNames(ctx context.Context, a *cli.App, rules []access.Rule) {
+	if a.Quiet {
+		return
+	}
+	warnings, _ := cli.Lookup(ctx, a, func(ctx context.Context, c *client.Client) ([]string, error) {
+		var topics []string
+		if slices.ContainsFunc(rules, cli.LooksLikeRegexp) {
+			topics, _ = c.TopicNames(ctx)
+		}
+		return append(cli.UserCaseWarnings(rules, nil, cli.UserNames(ctx, c)), cli.PrefixWarnings(rules, topics)...), nil
+	})
+	a.Warn(warnings...)
 }

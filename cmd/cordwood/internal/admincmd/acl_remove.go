@@ -77,7 +77,7 @@ func (o *aclRemoveFlags) run(ctx context.Context, a *cli.App) error {
 			a.Note("  %s", r)
 		}
 	}
-	if err := a.Confirm(ctx, o.yes, "removing "+cli.Count(len(found), "ACL")); err != nil {
+	if err := a.Confirm(ctx, o.yes, cli.Step{Action: "removing " + cli.Count(len(found), "ACL")}); err != nil {
 		return err
 	}
 	return a.ShowResult(ctx, &aclsView{}, func(ctx context.Context, c *client.Client) (cli.View, error) {

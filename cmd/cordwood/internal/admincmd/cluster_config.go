@@ -74,6 +74,9 @@ With --node and no change, show that node's effective value of every dynamic con
 			case o.dryRun && !changes:
 				return cli.Usage("--dry-run needs a change: key=value or --unset")
 			}
+			if err := o.checkRetention(cmd.Context(), a); err != nil {
+				return err
+			}
 			return a.ShowResult(cmd.Context(), &brokerConfigsView{}, func(ctx context.Context, c *client.Client) (cli.View, error) {
 				return clusterConfig(ctx, a, c, &o)
 			})
@@ -84,6 +87,21 @@ With --node and no change, show that node's effective value of every dynamic con
 	cmd.Flags().BoolVar(&o.dryRun, "dry-run", false, "Check without changing anything")
 	cmd.Flags().Lookup("node").DefValue = "0" // keeps -1 out of the help
 	return cmd
+}
+
+// checkRetention treats a change that may shorten the retention of topics as destructive.
+func (o *clusterConfigOptions) checkRetention(ctx context.Context, a *cli.App) error {
+	edit := cli.ConfigEdit{Set: o.set, Reset: o.unset}
+	if edit.MayShortenRetention() && !o.dryRun {
+		if err := a.RefuseOtherCluster(ctx); err != nil {
+			return err
+		}
+	}
+	for _, s := range o.set {
+		a.Warn(cli.ShortRetention(s))
+	}
+	a.WarnOfRetentionEdit(ctx, edit)
+	return nil
 }
 
 func clusterConfig(ctx context.Context, a *cli.App, c *client.Client, o *clusterConfigOptions) (cli.View, error) {

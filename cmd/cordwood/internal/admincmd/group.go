@@ -4,7 +4,6 @@ import (
 	"context"
 	"fmt"
 	"io"
-	"strings"
 
 	"github.com/spf13/cobra"
 
@@ -16,7 +15,8 @@ import (
 // NewGroupCommand returns the group command.
 func NewGroupCommand(a *cli.App) *cobra.Command {
 	return cli.Group("group", "Manage consumer groups and share groups, and show their lag", []string{"groups", "consumer-group"},
-		newGroupList(a), newGroupDescribe(a), newGroupWhy(a), newGroupReset(a), newGroupSet(a), newGroupDelete(a), newGroupDeadLetters(a))
+		newGroupList(a), newGroupDescribe(a), newGroupWhy(a), newGroupReset(a), newGroupSet(a), newGroupDelete(a), newGroupDeadLetters(a),
+		newGroupDeleteOffsets(a))
 }
 
 // groupDone is the outcome for one group that was to be deleted.
@@ -57,7 +57,7 @@ func newGroupDelete(a *cli.App) *cobra.Command {
 		Args:              cli.Takes(1, -1, "one or more group names"),
 		ValidArgsFunction: CompleteGroups(a),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := a.Confirm(cmd.Context(), yes, "deleting "+strings.Join(args, ", ")); err != nil {
+			if err := confirmGroupDeletion(cmd.Context(), a, args, yes); err != nil {
 				return err
 			}
 			return a.ShowResult(cmd.Context(), &groupsDoneView{}, func(ctx context.Context, c *client.Client) (cli.View, error) {

@@ -28,6 +28,8 @@ type resetView struct {
 	Status     string           `json:"status"` // reset, or valid after --dry-run
 	Partitions []resetPartition `json:"partitions"`
 	Share      bool             `json:"share,omitempty"` // they are the start offsets of a share group
+
+	creates bool // the group does not exist yet
 }
 
 func (v *resetView) Table(w io.Writer, _ bool) {
@@ -120,10 +122,11 @@ func resetGroup(ctx context.Context, a *cli.App, o *resetOptions) error {
 	if err != nil {
 		return err
 	}
+	a.Warn(v.warnings(o)...)
 	if o.dryRun {
 		return a.Print(v)
 	}
-	if err := a.Confirm(ctx, o.yes, v.summary()); err != nil {
+	if err := a.Confirm(ctx, o.yes, cli.Step{Action: v.summary()}); err != nil {
 		return err
 	}
 	offsets := map[client.TopicPartition]int64{}
@@ -168,6 +171,7 @@ func planReset(ctx context.Context, a *cli.App, c *client.Client, o *resetOption
 		return nil, err
 	}
 	v := &resetView{APIVersion: cli.APIVersion, Group: o.group, Status: "valid", Partitions: []resetPartition{}}
+	v.creates = none != nil
 	v.Share = o.share || len(groups) > 0 && groups[0].Type == client.GroupShare
 	for _, topic := range cli.SortedKeys(topics) {
 		partitions := topics[topic]

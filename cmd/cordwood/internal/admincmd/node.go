@@ -47,7 +47,7 @@ func newNodeRemove(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := a.Confirm(cmd.Context(), yes, fmt.Sprintf("removing node %d", id)); err != nil {
+			if err := a.Confirm(cmd.Context(), yes, cli.Step{Action: fmt.Sprintf("removing node %d", id)}); err != nil {
 				return err
 			}
 			return a.ShowResult(cmd.Context(), &nodeDoneView{}, func(ctx context.Context, c *client.Client) (cli.View, error) {

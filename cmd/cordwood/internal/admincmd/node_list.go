@@ -26,18 +26,26 @@ type nodeLine struct {
 	Drained  bool   `json:"drained,omitempty"`  // set by node drain
 }
 
-func (v *nodesView) Table(w io.Writer, _ bool) {
+func (v *nodesView) Table(w io.Writer, wide bool) {
 	var nodes []client.Node
-	fmt.Fprintln(w, "NODE\tSTATE\tKAFKA\tRACK\tVOTER\tREPLICAS\tLEADERS\tDISK FREE")
+	fmt.Fprint(w, "NODE\tSTATE\tKAFKA\tRACK\tVOTER\tREPLICAS\tLEADERS\tDISK FREE")
+	if wide {
+		fmt.Fprint(w, "\tVERSION")
+	}
+	fmt.Fprintln(w)
 	for i := range v.Nodes {
 		n := &v.Nodes[i]
 		free := "-"
 		if n.DiskFree != nil {
 			free = client.Bytes(*n.DiskFree)
 		}
-		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%d\t%d\t%s\n", n.ID, stateOf(&n.Node, n.Drained), cli.Dash(n.Kafka), cli.Dash(n.Rack),
+		fmt.Fprintf(w, "%d\t%s\t%s\t%s\t%s\t%d\t%d\t%s", n.ID, stateOf(&n.Node, n.Drained), cli.Dash(n.Kafka), cli.Dash(n.Rack),
 			cli.YesNo(n.Voter),
 			n.Replicas, n.Leaders, free)
+		if wide {
+			fmt.Fprint(w, "\t", cli.Dash(cli.Visible(n.Version)))
+		}
+		fmt.Fprintln(w)
 		nodes = append(nodes, n.Node)
 	}
 	roleRows(w, nodes)

@@ -133,7 +133,16 @@ func newNodeDecommission(a *cli.App) *cobra.Command {
 func confirmDecommission(ctx context.Context, a *cli.App, o *operationOptions) error {
 	what := fmt.Sprintf("decommissioning node %d", o.request.Node)
 	if o.yes || !o.request.AcceptDataLoss {
-		return a.Confirm(ctx, o.yes, what)
+		return a.Confirm(ctx, o.yes, cli.Step{Action: what, Measure: func(ctx context.Context, c *client.Client) (string, error) {
+			cluster, err := c.WithFirstSeed().Cluster(ctx)
+			if err != nil {
+				return "", err
+			}
+			if n := cluster.Node(o.request.Node); n != nil {
+				return cli.Count(n.Replicas, "replica"), nil
+			}
+			return "", &client.NoNodeError{Node: o.request.Node}
+		}})
 	}
 	dryRun := o.request
 	dryRun.DryRun = true
@@ -147,7 +156,7 @@ func confirmDecommission(ctx context.Context, a *cli.App, o *operationOptions) e
 	if err != nil {
 		return operationFailure(err)
 	}
-	return a.Confirm(ctx, o.yes, what)
+	return a.Confirm(ctx, o.yes, cli.Step{Action: what})
 }
 
 func operate(ctx context.Context, a *cli.App, o *operationOptions) error {

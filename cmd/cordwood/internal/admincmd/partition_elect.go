@@ -141,10 +141,12 @@ func confirmLoss(ctx context.Context, a *cli.App, o *electOptions) error {
 
 // confirmRecords makes the operator confirm a number of lost records. accepted is that of --accept-loss, or -1.
 func confirmRecords(ctx context.Context, a *cli.App, summary string, records, accepted int64) error {
+	summary = a.DescribeStep(ctx, cli.Step{Action: summary})
 	if accepted >= 0 {
 		if accepted != records {
 			return cli.NewFailure(cli.ExitRefused, "%s; --accept-loss says %d: nothing was changed", summary, accepted)
 		}
+		a.Note("%s", summary)
 		return nil
 	}
 	if !cli.Terminal(a.In) {

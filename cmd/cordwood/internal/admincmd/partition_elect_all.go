@@ -79,6 +79,11 @@ func newPartitionElectAll(a *cli.App) *cobra.Command {
 				case a.Watch > 0 && !dryRun:
 					return nil, cli.Usage("partition elect-all supports --watch only with --dry-run")
 				}
+				if !dryRun {
+					if err := a.RefuseOtherCluster(ctx); err != nil {
+						return nil, err
+					}
+				}
 				v := &electAllView{APIVersion: cli.APIVersion, Without: lost, Topics: []electAllTopic{}, Skipped: []string{}}
 				if err := a.WithClient(ctx, v.plan); err != nil {
 					return nil, err

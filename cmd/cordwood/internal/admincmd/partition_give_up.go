@@ -173,7 +173,8 @@ func confirmGiveUp(ctx context.Context, a *cli.App, v *giveUpView, yes bool) err
 			a.Note("%s", line)
 		}
 	}
-	return a.Confirm(ctx, yes, fmt.Sprintf("giving up %s of %s/%d", cli.Count(len(v.Ranges), "damaged range"), v.Topic, v.Partition))
+	action := fmt.Sprintf("giving up %s of %s/%d", cli.Count(len(v.Ranges), "damaged range"), v.Topic, v.Partition)
+	return a.Confirm(ctx, yes, cli.Step{Action: action})
 }
 
 // giveUp sends the listed ranges one by one, so that nothing that was found meanwhile between them is given up unseen.

@@ -26,7 +26,7 @@ func (v *historyView) Table(w io.Writer, _ bool) {
 	for _, e := range v.Entries {
 		at := "before the node's start"
 		if e.Time > 0 {
-			at = time.UnixMilli(e.Time).Format("2006-01-02 15:04:05.000")
+			at = time.UnixMilli(e.Time).UTC().Format(cli.TimeLayout)
 		}
 		for i, c := range e.Changes {
 			if i > 0 {

@@ -45,7 +45,8 @@ func NewProfileCommand(a *cli.App) *cobra.Command {
 	c := cli.Group("profile", "Manage connection profiles", []string{"profiles"},
 		newProfileList(a), newProfileUse(a), newProfileCurrent(a))
 	c.Long = "Manage connection profiles, which are stored in ~/.config/cordwood/cordwood.yaml:\n\n" + cli.ProfileExample + "\n\n" +
-		"Flags override the environment, which overrides the profile. --profile \"\" uses none."
+		"Flags override the environment, which overrides the profile. --profile \"\" uses none.\n" +
+		"If " + cli.BrokersVariable + " leads to another cluster than a profile that is named, destructive commands exit with 7."
 	return c
 }
 

@@ -186,7 +186,7 @@ func (c *schemaCommands) newDelete() *cobra.Command {
 			}
 			return c.show(cmd, &schemaDeletionView{}, func(ctx context.Context, r *schemaclient.Client) (cli.View, error) {
 				if permanent {
-					if err := c.app.Confirm(ctx, yes, "Delete schemas of "+cli.Visible(args[0])+" permanently"); err != nil {
+					if err := c.app.Confirm(ctx, yes, permanentDeletion(ctx, r, args[0], version)); err != nil {
 						return nil, err
 					}
 				}
@@ -205,6 +205,22 @@ func (c *schemaCommands) newDelete() *cobra.Command {
 	cmd.Flags().BoolVar(&permanent, "permanent", false, "Remove what was soft-deleted before")
 	cmd.Flags().BoolVar(&yes, "yes", false, "Do not ask for confirmation")
 	return cmd
+}
+
+// permanentDeletion describes the removal of a subject, or of one version.
+func permanentDeletion(ctx context.Context, r *schemaclient.Client, subject, version string) cli.Step {
+	step := cli.Step{Place: "registry " + r.Base.Host, Action: fmt.Sprintf("permanently deleting version %s of subject %s", version, subject)}
+	if version != "" {
+		return step
+	}
+	step.Action, step.Amount = "permanently deleting subject "+subject, cli.UnknownAmount
+	ctx, cancel := context.WithTimeout(ctx, cli.LookupBudget)
+	defer cancel()
+	var versions []int
+	if r.Call(ctx, http.MethodGet, schemaclient.SubjectPath("/subjects", subject)+"/versions?deleted=true", nil, &versions) == nil {
+		step.Amount = cli.Count(len(versions), "version")
+	}
+	return step
 }
 
 type schemaConfigView struct {

@@ -181,7 +181,8 @@ func newTierResume(a *cli.App) *cobra.Command {
 			"It is refused while a tiered partition has a gap or no leader, or the store has records that the cluster lacks.",
 		Example: "  cordwood tier check --repair && cordwood tier resume", Args: cli.Takes(0, 0, "no arguments"),
 		RunE: func(cmd *cobra.Command, _ []string) error {
-			if err := a.Confirm(cmd.Context(), yes, "Resuming deletion in the object store"); err != nil {
+			step := cli.Step{Action: "resuming deletion in the object store", Amount: cli.UnknownAmount}
+			if err := a.Confirm(cmd.Context(), yes, step); err != nil {
 				return err
 			}
 			return a.Show(cmd.Context(), &tierResumeView{}, func(ctx context.Context) (cli.View, error) {

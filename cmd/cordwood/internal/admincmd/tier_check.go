@@ -1,10 +1,12 @@
 package admincmd
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"fmt"
 	"io"
+	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -35,7 +37,9 @@ func newTierCheck(a *cli.App) *cobra.Command {
 				return cli.Usage("tier check does not support --watch")
 			}
 			if opt.DeleteUnknown {
-				if err := a.Confirm(cmd.Context(), yes, "Deleting objects that may hold the only copy of acknowledged records"); err != nil {
+				step := cli.Step{Amount: cli.UnknownAmount, // only the check finds them
+					Action: "deleting objects that may hold the only copy of acknowledged records of " + cmp.Or(strings.Join(args, ", "), "any topic")}
+				if err := a.Confirm(cmd.Context(), yes, step); err != nil {
 					return err
 				}
 			}

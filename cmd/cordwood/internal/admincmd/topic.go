@@ -6,7 +6,6 @@ import (
 	"fmt"
 	"io"
 	"slices"
-	"strings"
 
 	"github.com/spf13/cobra"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -208,7 +207,8 @@ func newTopicDelete(a *cli.App) *cobra.Command {
 		Args:              cli.Takes(1, -1, "one or more topic names"),
 		ValidArgsFunction: a.CompleteTopics,
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := a.Confirm(cmd.Context(), yes, "deleting "+strings.Join(args, ", ")); err != nil {
+			step := cli.Step{Action: "deleting " + cli.Named("topic", args), Measure: cli.RecordsOf(args)}
+			if err := a.Confirm(cmd.Context(), yes, step); err != nil {
 				return err
 			}
 			remove := func(ctx context.Context, c *client.Client) ([]client.TopicResult, error) {

@@ -116,7 +116,7 @@ func deleteRecords(ctx context.Context, a *cli.App, o *deleteRecordsOptions) err
 	if o.dryRun {
 		return a.Print(v)
 	}
-	if err := a.Confirm(ctx, o.yes, v.summary(o.targets)); err != nil {
+	if err := a.Confirm(ctx, o.yes, cli.Step{Action: v.summary(o.targets)}); err != nil {
 		return err
 	}
 	return a.ShowResult(ctx, v, func(ctx context.Context, c *client.Client) (cli.View, error) {
@@ -174,7 +174,9 @@ func checkUnprotected(ctx context.Context, c *client.Client, topic string) error
 	for _, resource := range configs {
 		for _, config := range resource.Configs {
 			if config.Key == metadata.SettingDeletionProtection && config.MaybeValue() == "true" {
-				return cli.NewFailure(cli.ExitRefused, "topic %s has %s=true, so its records cannot be deleted", topic, config.Key)
+				f := cli.NewFailure(cli.ExitRefused, "topic %s has %s=true, so its records cannot be deleted", topic, config.Key)
+				f.Hint = cli.UnprotectHint
+				return f
 			}
 		}
 	}

@@ -1,17 +1,21 @@
 package admincmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"io"
 	"maps"
+	"math"
 	"slices"
+	"strconv"
 	"strings"
 	"time"
 
 	"github.com/spf13/cobra"
 
 	"cordwood/cmd/cordwood/internal/cli"
+	"cordwood/configs"
 	"cordwood/fsm/metadata"
 	"cordwood/fsm/promise"
 	"cordwood/transport/client"
@@ -39,6 +43,8 @@ func writeTopic(w io.Writer, t *client.Topic, wide bool) {
 	fmt.Fprintf(w, "TOPIC %s   ID %s   COMMIT %s   MIN ACKS %s   PARTITIONS %d   REPLICAS %d   MIN ISR %s   CLEANUP %s\n",
 		t.Name, t.ID, commitText(t.Commit), cli.Dash(t.MinAcks), len(t.Partitions), replicas,
 		cli.Dash(t.Configs["min.insync.replicas"]), cli.Dash(t.Configs["cleanup.policy"]))
+	fmt.Fprintf(w, "RETENTION %s   DELETION PROTECTION %s   APPEND CONDITIONS %s\n", retentionText(t.Configs),
+		valueOrDefault(t.Configs, metadata.SettingDeletionProtection), valueOrDefault(t.Configs, metadata.SettingAppendConditions))
 	if t.ReadOnly != "" {
 		_, _ = fmt.Fprintln(w, "read-only: "+t.ReadOnly)
 	}
@@ -89,6 +95,36 @@ func writeTopic(w io.Writer, t *client.Topic, wide bool) {
 	if t.Promise != nil {
 		writePromise(w, t.Promise)
 	}
+}
+
+// valueOrDefault is for a config that nodes list only if it is set. It returns a dash if the configs are not known.
+func valueOrDefault(values map[string]string, name string) string {
+	setting, known := metadata.LookupSetting(name)
+	if !known || len(values) == 0 {
+		return "-"
+	}
+	return cmp.Or(values[name], setting.Default)
+}
+
+// retentionText returns the limits that are in effect, or a dash if the configs are not known.
+func retentionText(values map[string]string) string {
+	ms, err := strconv.ParseInt(values[metadata.SettingRetentionMS], 10, 64)
+	if err != nil {
+		return "-"
+	}
+	if !slices.Contains(metadata.SplitList(values[metadata.SettingCleanupPolicy]), "delete") {
+		return "unlimited"
+	}
+	var limits []string
+	if ms > math.MaxInt64/int64(time.Millisecond) {
+		limits = append(limits, fmt.Sprintf("%dms", ms))
+	} else if ms >= 0 {
+		limits = append(limits, configs.Duration(time.Duration(ms)*time.Millisecond).String())
+	}
+	if bytes, err := strconv.ParseInt(values[metadata.SettingRetentionBytes], 10, 64); err == nil && bytes >= 0 {
+		limits = append(limits, client.Bytes(bytes)+" per partition")
+	}
+	return cmp.Or(strings.Join(limits, " or "), "unlimited")
 }
 
 // writeTiers writes where the records of a tiered topic are.

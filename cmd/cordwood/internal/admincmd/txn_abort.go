@@ -61,7 +61,7 @@ func newTxnAbort(a *cli.App) *cobra.Command {
 			if err != nil {
 				return err
 			}
-			if err := a.Confirm(cmd.Context(), yes, "aborting "+plan.view.subject()); err != nil {
+			if err := a.Confirm(cmd.Context(), yes, cli.Step{Action: "aborting " + plan.view.subject()}); err != nil {
 				return err
 			}
 			if err := a.WithClient(cmd.Context(), plan.abort); err != nil {

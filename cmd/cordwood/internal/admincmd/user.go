@@ -183,7 +183,7 @@ func newUserRemove(a *cli.App) *cobra.Command {
 			"user of that name: cordwood acl remove --user NAME.",
 		Args: cli.Takes(1, 1, "the name of the user"), ValidArgsFunction: completeUsers(a),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			if err := a.Confirm(cmd.Context(), yes, "removing user "+args[0]); err != nil {
+			if err := a.Confirm(cmd.Context(), yes, cli.Step{Action: "removing user " + args[0]}); err != nil {
 				return err
 			}
 			return changeUser(cmd.Context(), a, args[0], "removed", func(ctx context.Context, c *client.Client) error {

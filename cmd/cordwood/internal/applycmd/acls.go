@@ -46,11 +46,17 @@ func (p *planner) planACLs(ctx context.Context) error {
 		}
 	}
 	p.warnings = append(p.warnings, cli.ACLWarnings(declared)...)
+	p.warnOfACLNames(ctx, declared, have)
 	slices.SortFunc(added, access.Compare)
+	revoked := map[string]int{} // by user
 	for _, r := range have {
 		owner := p.file.Users[access.UserOf(r.Principal)]
 		isOtherGrant := !wanted[canonical(r)] && !isDeny(r)
-		if !wanted[canonical(r)] && p.prunesACL(r) || isOtherGrant && owner != nil && owner.CompleteACLs {
+		isRevoked := isOtherGrant && owner != nil && owner.CompleteACLs
+		if isRevoked {
+			revoked[access.UserOf(r.Principal)]++
+		}
+		if isRevoked || !wanted[canonical(r)] && p.prunesACL(r) {
 			removed = append(removed, r)
 			continue
 		}
@@ -59,6 +65,7 @@ func (p *planner) planACLs(ctx context.Context) error {
 			p.note("the file lacks an ACL that %s; it stays without completeAcls", r)
 		}
 	}
+	p.warnOfRevocations(revoked)
 	if len(added)+len(removed) == 0 {
 		return nil
 	}

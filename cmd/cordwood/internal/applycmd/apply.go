@@ -90,12 +90,20 @@ func (o *applyFlags) run(cmd *cobra.Command, a *cli.App) error {
 	}
 	v := &planView{APIVersion: cli.APIVersion, Changes: changes, Notes: append([]string{}, p.notes...), differs: p.differs}
 	a.Warn(p.warnings...)
+	a.Warn(prefixWarning(o.prefix))
+	a.WarnOfShorterRetention(ctx, p.retention)
 	err = o.verdict(changes)
 	if o.check && p.differs {
 		err = cli.Exit(cli.ExitUnhealthy)
 	}
 	if err != nil || o.dryRun || o.check || len(changes) == 0 {
 		return errors.Join(err, a.Print(v))
+	}
+	if step, destroys := destructiveStep(changes); destroys {
+		if err := a.RefuseOtherCluster(ctx); err != nil {
+			return err
+		}
+		a.Announce(ctx, step)
 	}
 	return printAndCarryOut(ctx, a, v)
 }

@@ -67,6 +67,7 @@ type planner struct {
 	changes, removals []*change
 	notes             []string
 	warnings          []string
+	retention         []cli.RetentionChange
 	differs           bool                                // from the file, in a way that no change addresses
 	previews          map[string]*client.GuaranteesChange // by everything that they depend on
 }

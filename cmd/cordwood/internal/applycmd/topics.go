@@ -113,6 +113,7 @@ func (p *planner) createTopic(name string, want *topic) {
 	for _, s := range want.Configs.sorted() {
 		c.Details = append(c.Details, s.Name+": "+s.Value)
 	}
+	p.warnOfShortRetention(want, want.Configs.sorted())
 	p.add(c)
 }
 
@@ -218,6 +219,8 @@ func (p *planner) alterTopic(ctx context.Context, have *client.Topic, own []stri
 		return nil
 	}
 	c.Risks = risks(before, after)
+	p.warnOfShortRetention(want, set)
+	p.retention = append(p.retention, cli.RetentionChange{Topic: have.Name, Before: before.configs, After: after.configs})
 	c.run = func(ctx context.Context) error { return runSteps(ctx, steps) }
 	p.add(c)
 	if !resizes && !slices.ContainsFunc(set, isGuarantee) {

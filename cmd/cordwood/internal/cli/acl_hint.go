@@ -40,6 +40,7 @@ var requiredOperations = map[string]struct{ topic, group, cluster string }{
 	"group reset":          {topic: "read", group: "read"},
 	"group set":            {group: "alter-configs"},
 	"group delete":         {group: "delete"},
+	"group delete-offsets": {topic: "read", group: "delete"},
 	"cluster info":         {cluster: "describe"},
 	"cluster watch":        {topic: "describe", cluster: "describe"},
 	"cluster health":       {topic: "describe", cluster: "describe"},

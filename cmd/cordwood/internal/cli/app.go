@@ -45,6 +45,8 @@ type App struct {
 	options     client.Options
 	optionsErr  error
 
+	lookups lookups
+
 	Running *cobra.Command // with its args
 	Args    []string
 
@@ -94,7 +96,11 @@ func SplitBrokers(lists ...string) []string {
 // CheckFlags validates the global flags.
 func (a *App) CheckFlags(cmd *cobra.Command) error {
 	if !slices.Contains(OutputFormats, a.Output) {
-		return Usage(fmt.Sprintf("-o %s: write table, wide, json, yaml, name or help", a.Output))
+		f := Usage(fmt.Sprintf("-o %s: write table, wide, json, yaml, name or help", a.Output))
+		if _, err := ParseStart("-o", a.Output, time.Now()); err == nil && cmd.Flags().ShorthandLookup("O") != nil {
+			f.Hint = "-o is the output format; the start offset is -O " + a.Output
+		}
+		return f
 	}
 	if a.Timeout <= 0 {
 		return Usage("--timeout must be more than 0s")

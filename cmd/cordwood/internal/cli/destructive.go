@@ -3,6 +3,7 @@ package cli
 import (
 	"cmp"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/spf13/cobra"
@@ -21,8 +22,9 @@ var destructiveCommands = map[string]destructive{
 	"topic delete-records": {action: "delete records of"},
 	"topic alter":          {action: "alter settings of", clusterFlag: "--replication"},
 	"partition elect":      {action: "elect without a safe candidate in", flag: "--unclean"},
-	"partition give-up":    {action: "give up damaged records of"},
+	"partition give-up":    {action: "give up damaged records of", flag: "--accept-data-loss"},
 	"group delete":         {action: "delete"},
+	"group delete-offsets": {action: "delete offsets of"},
 	"group reset":          {action: "set offsets of"},
 	"txn abort":            {action: "abort a transaction in"},
 	"node remove":          {action: "remove"},
@@ -43,6 +45,25 @@ var offlineNotes = map[string]string{
 	"backup prune":    "No ACL applies, and nothing is audited.",
 	"cluster recover": "No ACL applies. The node audits it after its next start.",
 	"node adopt":      "No ACL applies. The node audits it after its next start.",
+}
+
+// harmlessFlags make a destructive command only report, or stop or slow down what is running.
+var harmlessFlags = []string{"--dry-run", "--status", "--wait", "--cancel", "--set-throttle"}
+
+// GuardCluster is RefuseOtherCluster for the command lines that destructiveCommands covers. A failover is exempt: it is needed just when
+// a cluster does not respond.
+func (a *App) GuardCluster(cmd *cobra.Command) error {
+	isSet := func(flag string) bool {
+		f := cmd.Flags().Lookup(strings.TrimPrefix(flag, "--"))
+		return f != nil && f.Changed && f.Value.String() != "false"
+	}
+	name := CommandName(cmd)
+	d, listed := destructiveCommands[name]
+	destroys := listed && (d.flag == "" || isSet(d.flag)) && !slices.ContainsFunc(harmlessFlags, isSet)
+	if !destroys || name == "mirror failover" || a.Output == "help" {
+		return nil
+	}
+	return a.RefuseOtherCluster(cmd.Context())
 }
 
 // DescribeSafeguards adds to the help of a destructive command which permissions it needs, and how it is audited.

@@ -13,6 +13,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"cordwood/configs"
+	"cordwood/fsm/metadata"
 	"cordwood/transport/client"
 )
 
@@ -200,6 +201,9 @@ var mismatches = map[client.Mismatch]struct {
 	client.OtherMechanism:   {ExitUnauthorised, "--mechanism chooses another one"},
 }
 
+// UnprotectHint is the hint for a deletion that deletion.protection has stopped.
+const UnprotectHint = "if it is meant to be deleted: cordwood topic alter NAME -c " + metadata.SettingDeletionProtection + "=false"
+
 // HintFor suggests what to do about an error. ke is its Kafka error, if any.
 func HintFor(err error, ke *kerr.Error) string {
 	var dns *net.DNSError
@@ -222,6 +226,8 @@ func HintFor(err error, ke *kerr.Error) string {
 	case errors.As(err, &dns):
 		return fmt.Sprintf("the nodes advertise the name %s, which does not resolve here; "+
 			"connect through a listener that advertises a reachable address", dns.Name)
+	case ke == kerr.PolicyViolation && strings.Contains(err.Error(), metadata.SettingDeletionProtection):
+		return UnprotectHint
 	case ke != nil && ErrorNotes[KafkaName(ke)].Remedy != "":
 		return ErrorNotes[KafkaName(ke)].Remedy
 	case ke != nil:

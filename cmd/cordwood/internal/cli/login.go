@@ -67,6 +67,7 @@ func (a *App) resolveOptions(ctx context.Context) (o client.Options, err error) 
 	if err != nil {
 		return o, err
 	}
+	a.warnOfOverriddenProfile()
 	// A variable overrides a profile, but not a value in the file that --command-config names.
 	variable := func(name string, inFile bool) string {
 		if inFile && a.Login.CommandConfig != "" {

@@ -18,12 +18,15 @@ func Terminal(w any) bool {
 	return ok && term.IsTerminal(int(f.Fd()))
 }
 
-// Confirm prompts before an irreversible action. Without a terminal it requires --yes.
-func (a *App) Confirm(ctx context.Context, yes bool, what string) error {
+// Confirm describes an irreversible step, and prompts for it unless yes is set. Without a terminal it requires --yes.
+func (a *App) Confirm(ctx context.Context, yes bool, step Step) error {
 	if yes {
-		return nil
+		if !step.Reported {
+			a.Announce(ctx, step)
+		}
+		return ctx.Err()
 	}
-	what = Visible(what)
+	what := a.DescribeStep(ctx, step)
 	if !Terminal(a.In) {
 		return Usage(what + " needs --yes: standard input is not a terminal")
 	}

@@ -78,7 +78,7 @@ func (w *watcher) next(s *snapshot) []event {
 	}
 	var out []event
 	add := func(kind, subject, from, to string) *event {
-		at := s.at.Format("2006-01-02T15:04:05.000Z07:00")
+		at := s.at.Format(TimeLayout)
 		out = append(out, event{APIVersion: APIVersion, Time: at, Event: kind, Subject: subject, From: from, To: to})
 		return &out[len(out)-1]
 	}
@@ -212,6 +212,6 @@ func (a *App) printEvent(e event, at time.Time) error {
 	if a.Output == "yaml" {
 		return WriteYAML(a.Out, []event{e})
 	}
-	_, err := fmt.Fprintf(a.Out, "%s  %s\n", at.Format("15:04:05.000"), e.line())
+	_, err := fmt.Fprintf(a.Out, "%s  %s\n", at.Format("15:04:05.000Z07:00"), e.line())
 	return err
 }

@@ -143,6 +143,7 @@ func newBackupCreate(a *cli.App, f *backupFlags) *cobra.Command {
 			opt.Encryption = strings.TrimSpace(f.store.S3.Encryption + " " + f.store.S3.KMSKey)
 			return runBackupJob(cmd.Context(), a, f, args[0], func(job *backup.Job) (cli.View, error) {
 				return withCopyConn(cmd.Context(), a, func(source *logcopy.Conn) (cli.View, error) {
+					warnOfTopicPattern(cmd.Context(), a, source, "--topics", pattern)
 					created, err := job.Create(cmd.Context(), source, opt)
 					if err != nil {
 						return nil, err

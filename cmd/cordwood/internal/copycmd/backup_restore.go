@@ -52,6 +52,7 @@ func newBackupRestore(a *cli.App, shared *backupFlags) *cobra.Command {
 			if err := f.parse(); err != nil {
 				return err
 			}
+			a.Warn(prefixWarning("--topics", f.pattern), prefixWarning("--skip-groups", f.skipGroups))
 			f.ID = optionalID(args)
 			return runBackupJob(cmd.Context(), a, shared, args[0], func(job *backup.Job) (cli.View, error) {
 				return withCopyConn(cmd.Context(), a, func(target *logcopy.Conn) (cli.View, error) {

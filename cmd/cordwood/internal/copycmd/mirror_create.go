@@ -90,6 +90,8 @@ func createMirror(ctx context.Context, a *cli.App, f *mirrorCreateFlags, name st
 		return nil, err
 	}
 	defer source.Close()
+	warnOfTopicPattern(ctx, a, source, "--topics", f.Spec.Topics)
+	warnOfTopicPattern(ctx, a, source, "--exclude", f.Spec.Exclude)
 	f.User = o.User
 	plan, err := (&mirror.Link{Name: name, Source: source, Target: target}).Create(ctx, f.CreateOptions)
 	if err != nil {

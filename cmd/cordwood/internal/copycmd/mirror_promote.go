@@ -99,9 +99,10 @@ func newMirrorFailover(a *cli.App) *cobra.Command {
 		Example: "  cordwood mirror failover old --dry-run\n  cordwood mirror failover old --yes",
 		Args:    cli.Takes(1, -1, "the name of a mirror, and optionally topics"),
 		RunE: func(cmd *cobra.Command, args []string) error {
-			what := fmt.Sprintf("Failing over mirror %s abandons the records that were not copied", args[0])
-			if err := a.Confirm(cmd.Context(), yes || dryRun, what); err != nil {
-				return err
+			if !dryRun {
+				if err := a.Confirm(cmd.Context(), yes, failoverStep(args[0], args[1:])); err != nil {
+					return err
+				}
 			}
 			return showOnce(cmd.Context(), a, func(ctx context.Context) (cli.View, error) {
 				return withTarget(ctx, a, args[0], func(l *mirror.Link) (cli.View, error) {

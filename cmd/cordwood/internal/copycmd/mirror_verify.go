@@ -57,6 +57,9 @@ func newMirrorVerify(a *cli.App) *cobra.Command {
 			if err := f.parse(args[1:]); err != nil {
 				return err
 			}
+			for _, pattern := range f.ignore {
+				a.Warn(prefixWarning("--ignore", pattern))
+			}
 			return showOnce(cmd.Context(), a, func(ctx context.Context) (cli.View, error) {
 				defer reportProgress(ctx, a, &f.meter)()
 				return withLink(ctx, a, &f.source, args[0], func(l *mirror.Link) (cli.View, error) { return f.verify(ctx, l, args[1:]) })

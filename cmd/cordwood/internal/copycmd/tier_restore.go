@@ -46,6 +46,7 @@ func NewTierRestoreCommand(a *cli.App) *cobra.Command {
 			if err := r.parse(); err != nil {
 				return err
 			}
+			a.Warn(prefixWarning("--topics", r.pattern))
 			return runBackupJob(cmd.Context(), a, shared, args[0], func(job *backup.Job) (cli.View, error) {
 				return withCopyConn(cmd.Context(), a, func(target *logcopy.Conn) (cli.View, error) {
 					v, err := r.run(cmd.Context(), job, target)

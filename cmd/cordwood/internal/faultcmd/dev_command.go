@@ -33,6 +33,7 @@ func runDevCommand(ctx context.Context, a *cli.App, c *dev.Cluster, token string
 	cmd := exec.Command(args[0], args[1:]...)
 	cmd.Stdin, cmd.Stdout, cmd.Stderr = a.In, a.Out, a.Err
 	cmd.Env = append(slices.Clone(a.Environ), "KAFKA_BOOTSTRAP_SERVERS="+brokers, cli.BrokersVariable+"="+brokers, devURLVariable+"="+c.URL())
+	cmd.Env = append(cmd.Env, cli.ProfileVariable+"=") // a profile is for another cluster
 	if registry := c.Registry(); registry != "" {
 		cmd.Env = append(cmd.Env, cli.RegistryVariable+"="+registry)
 	}

@@ -39,8 +39,8 @@ func adopt(ctx context.Context, a *cli.App, dir string, yes bool) error {
 	if err != nil {
 		return err
 	}
-	if err := a.Confirm(ctx, yes, fmt.Sprintf("adopting %s in %s: what the cluster has acknowledged since this copy was made may be lost",
-		about, dir)); err != nil {
+	action := fmt.Sprintf("adopting %s in %s: what the cluster has acknowledged since this copy was made may be lost", about, dir)
+	if err := a.Confirm(ctx, yes, localStep(action)); err != nil {
 		return err
 	}
 	if err := broker.AskAdoption(dir); err != nil {

@@ -17,6 +17,11 @@ const (
 	propertiesMax  = 64 << 10
 )
 
+// localStep is a step in a data directory. Its cluster is the one that describeData names, whatever the flags lead to.
+func localStep(action string) cli.Step {
+	return cli.Step{Place: "this machine", Action: action, Reported: true}
+}
+
 // describeData names the node whose data a directory holds. Any other directory is an error.
 func describeData(disk vfs.FS, dir string) (string, error) {
 	f, err := disk.Open(filepath.Join(dir, propertiesFile))

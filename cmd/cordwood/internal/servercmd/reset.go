@@ -86,7 +86,7 @@ func reset(ctx context.Context, a *cli.App, dir string, kept broker.Kept, yes bo
 	defer func() { _ = lock.Close() }()
 	warnBeforeReset(a, disk, dir, kept)
 	about += " in " + dir
-	if err := a.Confirm(ctx, yes, fmt.Sprintf(resetTexts[kept].prompt, about)); err != nil {
+	if err := a.Confirm(ctx, yes, localStep(fmt.Sprintf(resetTexts[kept].prompt, about))); err != nil {
 		return err
 	}
 	if err := broker.ResetDirectory(ctx, dir, kept); err != nil {
