@@ -50,7 +50,7 @@ func (s *Sources) UnexpandedValues() []ValidationError {
 // ShortRetention is the time below which a retention is most likely a number without its unit.
 const ShortRetention = time.Minute
 
-// RetentionWarnings lists the limits that are 0, which is easily mistaken for "no limit", and the times below ShortRetention. Both are valid.
+// RetentionWarnings lists the limits that are 0, which is easily mistaken for "no limit", and the times below ShortRetention.
 func RetentionWarnings(cfg *Config, src *Sources) []ValidationError {
 	var out []ValidationError
 	warnIfShort := func(key, kept string, d Duration) {

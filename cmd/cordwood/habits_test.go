@@ -193,7 +193,8 @@ func testApplyWarnings(n liveNode) {
 			"acls: [{principal: '"+principal+"', resource: topic, name: "+topic+", operations: [read, write]}]\n") + " --allow-destructive"
 	}
 	require.Empty(n, n.says(file("User:shop", "carts")))
-	require.Contains(n, n.says(file("User:shop", "stock")), "file.yaml:1: completeAcls revokes 2 ACLs of shop, even if another file grants them")
+	require.Contains(n, n.says(file("User:shop", "stock")),
+		"file.yaml:1: completeAcls revokes 2 ACLs of shop, even if another file grants them")
 	require.NotContains(n, n.run(cli.ExitDone, "", "acl list --user shop").out, "carts")
 	const otherCase = "warning: the ACLs of User:Shop do not apply to user shop: names are case-sensitive\n"
 	require.Contains(n, n.says(file("User:Shop", "stock")), otherCase)
@@ -211,7 +212,8 @@ func testProtection(n liveNode) {
 		"-c append.conditions=optional -c unclean.leader.election.enable=false --acks quorum --durability disk")
 	require.Contains(n, n.run(cli.ExitDone, "", "topic describe guarded").out,
 		"\nRETENTION 36h or 1.0 GiB per partition   DELETION PROTECTION true   APPEND CONDITIONS optional\n")
-	require.Equal(n, "Not safe to delete: it has deletion.protection=true.\n", n.run(cli.ExitRefused, "", "topic users guarded --watched 0s").out)
+	require.Equal(n, "Not safe to delete: it has deletion.protection=true.\n",
+		n.run(cli.ExitRefused, "", "topic users guarded --watched 0s").out)
 	require.Contains(n, n.run(cli.ExitRefused, "", "topic delete guarded -y").err, "hint:  "+cli.UnprotectHint+"\n")
 }
 

@@ -17,7 +17,6 @@ import (
 	"cordwood/configs"
 	"cordwood/fsm/metadata"
 	"cordwood/transport/client"
-	"cordwood/transport/dialect"
 )
 
 // This file says what a change of retention is going to delete.
@@ -148,12 +147,17 @@ type ConfigEdit struct {
 	Reset  []string
 }
 
-// key returns the name under which the edit would change a topic config.
+// key returns the name under which the edit would change a config of existing topics, or "" if it cannot.
 func (e ConfigEdit) key(topicConfig string) string {
-	if setting, known := metadata.LookupSetting(topicConfig); known && len(e.Topics) == 0 {
-		return setting.Broker
+	if len(e.Topics) > 0 {
+		return topicConfig
 	}
-	return topicConfig
+	for _, setting := range metadata.BrokerSettings() {
+		if setting.Topic == topicConfig && !setting.Initial {
+			return setting.Name
+		}
+	}
+	return ""
 }
 
 // MayShortenRetention reports whether the edit could do so, whatever the present values are.
@@ -166,9 +170,8 @@ func (e ConfigEdit) MayShortenRetention() bool {
 
 // valueAfter returns the effective value that a topic's config has after the edit.
 func (e ConfigEdit) valueAfter(cfg kmsg.DescribeConfigsResponseResourceConfig) string {
-	_, stored := dialect.Field(&cfg.UnknownTags, dialect.TagStored)
 	ofBrokers, value := len(e.Topics) == 0, *cfg.Value
-	if ofBrokers && (stored || cfg.Source == kmsg.ConfigSourceDynamicTopicConfig) {
+	if ofBrokers && cfg.Source == kmsg.ConfigSourceDynamicTopicConfig {
 		return value
 	}
 	if slices.Contains(e.Reset, e.key(cfg.Name)) {
