@@ -19,8 +19,8 @@ func TestSettingsAreSortedWithLegalDefaults(t *testing.T) {
 			t.Errorf("%s has no documentation", s.Name)
 		}
 	}
-	if !slices.IsSorted(names) || len(slices.Compact(names)) != 44 {
-		t.Errorf("not 44 different names in order: %v", names)
+	if !slices.IsSorted(names) || len(slices.Compact(names)) != 45 {
+		t.Errorf("not 45 different names in order: %v", names)
 	}
 }
 

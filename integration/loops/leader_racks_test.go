@@ -56,7 +56,7 @@ func TestLeadersFollowLeaderRacks(t *testing.T) {
 	}
 	c.CLIf("node drain 3 --cancel").RequireExit(0)
 
-	c.CLIf("topic alter quorum -c leader.racks=z1,z9,z3").RequireExit(0)
+	require.Contains(t, c.CLIf("topic alter quorum -c leader.racks=z1,z9,z3").RequireExit(0).Stderr, `rack "z9", which no node has`)
 	awaitOrder(t, c, []string{"quorum"}, 1, 1, 3, 2)
 	require.Contains(t, c.CLIf("health").Output(), `topic quorum lists rack "z9"`)
 

@@ -100,6 +100,7 @@ func (o *clusterConfigOptions) checkRetention(ctx context.Context, a *cli.App) e
 	for _, s := range o.set {
 		a.Warn(cli.ShortRetention(s))
 	}
+	a.WarnOfUnknownRacks(ctx, o.set)
 	a.WarnOfRetentionEdit(ctx, edit)
 	return nil
 }

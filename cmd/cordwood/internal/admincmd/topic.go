@@ -126,6 +126,7 @@ func newTopicCreate(a *cli.App) *cobra.Command {
 				return err
 			}
 			a.WarnOfRepeatedConfigs(settings)
+			a.WarnOfUnknownRacks(cmd.Context(), settings)
 			var topics []client.NewTopic
 			for _, name := range args {
 				topics = append(topics, client.NewTopic{Name: name, Partitions: partitions, Replication: replication, Settings: settings})

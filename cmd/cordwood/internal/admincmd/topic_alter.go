@@ -42,6 +42,7 @@ func newTopicAlter(a *cli.App) *cobra.Command {
 					"-c key=value or --delete-config key")
 			}
 			a.WarnOfUnknownConfigs(deletes, metadata.LookupSetting)
+			a.WarnOfUnknownRacks(cmd.Context(), settings)
 			a.WarnOfRetentionEdit(cmd.Context(), cli.ConfigEdit{Topics: args, Set: settings, Reset: deletes})
 			return alterTopics(cmd.Context(), a, args, &commit, settings, deletes, opt)
 		}}, &topicsDoneView{})
