@@ -26,6 +26,8 @@ WEED    ?= $(shell command -v weed)
 FROM_KAFKA ?=
 RUN     ?=
 HALF    ?=
+CHANGED ?=
+SINCE   ?=
 PLATFORMS ?=
 # RACE=1 builds the nodes with the race detector. While GORACE is set, a report in a node's log fails the test or the torture run.
 ifeq ($(RACE),1)
@@ -111,9 +113,11 @@ lint: ## check formatting, vet, run the linters
 
 .PHONY: race
 # The detector makes tests ten times slower. With more packages at once, they would starve each other into timeouts.
-race: ## run the unit tests under the race detector, except exhaustive sequential ones and packages that start no goroutines (HALF=0 or 1: every other package)
-	CGO_ENABLED=1 GOGC=400 go test -vet=off -race -short -p 2 -parallel 8 $$(go list ./... | grep -Evx 'cordwood/($(SEQUENTIAL))' \
-	  $(if $(HALF),| awk 'NR % 2 == $(HALF)'))
+race: ## run the unit tests under the race detector, except exhaustive sequential ones and packages that start no goroutines (CHANGED=1: only packages that differ from the last release, or from SINCE=commit; HALF=0 or 1: every other package)
+	all=$$($(if $(CHANGED),tools/changed-packages.sh $(SINCE),go list ./...)) || exit; \
+	packages=$$(echo "$$all" | grep -Evx 'cordwood/($(SEQUENTIAL))' $(if $(HALF),| awk 'NR % 2 == $(HALF)')); \
+	[ -n "$$packages" ] || { echo "no package needs the race detector"; exit; }; \
+	CGO_ENABLED=1 GOGC=400 go test -vet=off -race -short -p 2 -parallel 8 $$packages
 
 .PHONY: integration
 integration: ROUNDS = 0
@@ -337,7 +341,7 @@ migrate: build ## migrate from a secured Kafka 2.8 and 4.4 under load and faults
 	go run ./integration/tools -migrate -only '$(FROM_KAFKA)' -out .cache/migrate.md
 
 .PHONY: mixed
-mixed: build ## upgrade a cluster of each release node by node under load, with a rollback (SAMPLE=n: the last release and n others)
+mixed: build ## upgrade a cluster of each release node by node under load, with a rollback (SAMPLE=n: the last release and n others; -1: no other)
 	$(LOOP) -run TestPreviousVersion -sample $(SAMPLE)
 
 .PHONY: soak

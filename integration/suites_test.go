@@ -54,10 +54,22 @@ partial | release-check | alone | |                 | echo SKIPPED: no volumes
 	require.Equal(t, "good\nflaky\nflaky\ngood\n", run("cat ran"), "another commit starts over")
 }
 
+func TestCIResumesPrintsItsLogsAndToleratesOnlySkips(t *testing.T) {
+	run := repositoryWithSuites(t, `good   | ci | alone | |                 | echo good >>ran; echo output of good
+flaky  | ci | alone | |                 | test -e fixed
+absent | ci | alone | | no-such-program | echo absent >>ran
+`)
+	require.Contains(t, run("! tools/suites.sh ci"), "=== good\noutput of good\n")
+	require.Regexp(t, `(?m)^SKIPPED: absent\n2 of 3 suites passed`, run("touch fixed && tools/suites.sh ci"))
+	require.Equal(t, "good\n", run("cat ran"))
+	run("git add tools && tools/suites.sh ci good && tools/suites.sh ci good")
+	require.Equal(t, "good\ngood\ngood\n", run("cat ran"), "uncommitted changes keep no result")
+}
+
 func TestOnlySelectsTheSuitesOfOtherChecksToo(t *testing.T) {
 	run := repositoryWithSuites(t, `short | release-check | alone | | | echo short
 long  | nightly       | alone | | | echo long
-twice | ci            | alone | | | echo twice
+twice | on-request    | alone | | | echo twice
 `)
 	const names = ` | cut -d ' ' -f 1 | xargs`
 	require.Equal(t, "short 1\n", run(releaseCheck+names))

@@ -78,7 +78,7 @@ func TestEveryIntegrationTestIsRunByAMakeTarget(t *testing.T) {
 }
 
 func TestCIOrTheReleaseCheckOrNightlyRunsEveryTest(t *testing.T) {
-	whole := targetsRunWhole(t, "../.ci/run", "../tools/suites.txt")
+	whole := targetsRunWhole(t, "../tools/suites.txt")
 	// These run the tests without the build tag, those that wait for a flag, and those of other modules.
 	require.Subset(t, whole, []string{"test", "race", "fuzz", "sim-mutants", "wal-mutants", "rollback-mutants", "torture-page",
 		"check-clients", "examples"})
@@ -92,11 +92,13 @@ func TestCIOrTheReleaseCheckOrNightlyRunsEveryTest(t *testing.T) {
 }
 
 func TestTheSampleNamesTestsThatExist(t *testing.T) {
-	script, err := os.ReadFile("../tools/sample.sh")
-	require.NoError(t, err)
 	tests := declaredTests(t)
-	for _, name := range regexp.MustCompile(`Test[A-Z]\w+`).FindAllString(string(script), -1) {
-		require.True(t, slices.ContainsFunc(tests, func(test testDecl) bool { return test.name == name }), name)
+	for _, file := range []string{"../tools/sample.sh", "../tools/suites.txt"} {
+		script, err := os.ReadFile(file)
+		require.NoError(t, err)
+		for _, name := range regexp.MustCompile(`Test[A-Z]\w+`).FindAllString(string(script), -1) {
+			require.True(t, slices.ContainsFunc(tests, func(test testDecl) bool { return test.name == name }), name)
+		}
 	}
 }
 
@@ -116,8 +118,8 @@ func targetsRunWhole(t *testing.T, files ...string) (targets []string) {
 
 var (
 	makeCall     = regexp.MustCompile(`(?m)^[^#\n]*\bmake((?: [a-z][a-z0-9-]*)+)(.*)`)
-	sampling     = regexp.MustCompile(`\b(SAMPLE|HALF|CASES|EXAMPLES|MUTANTS|FUZZERS)=`)
-	onRequest    = regexp.MustCompile(`^[\w-]+ +\| ci +\|`) // a row of tools/suites.txt that neither check runs
+	sampling     = regexp.MustCompile(`\b(SAMPLE|HALF|CHANGED|CASES|EXAMPLES|MUTANTS|FUZZERS)=`)
+	onRequest    = regexp.MustCompile(`^[\w-]+ +\| on-request +\|`) // a row of tools/suites.txt that no check runs
 	makeVariable = regexp.MustCompile(`(?m)^([A-Z0-9]+) *= *(.*)$`)
 	makeRule     = regexp.MustCompile(`^([a-z][a-z0-9%-]*):`)
 	goTest       = regexp.MustCompile(`^\tgo test .*?\./(integration[\w/]*)`)

@@ -1,17 +1,22 @@
 #!/usr/bin/env bash
 # Runs the suites that suites.txt assigns to a check, several at once, and lists each as passed, failed or skipped. It exits with 0 only if
-# all passed. Results and logs are kept by commit in .cache/CHECK, so another run repeats only what has not passed.
-# usage: suites.sh release-check|nightly [REGEXP]
+# all passed; ci also tolerates skipped ones, and prints every log.
+# Results and logs are kept by commit in .cache/CHECK, so another run repeats only what has not passed.
+# usage: suites.sh ci|release-check|nightly [REGEXP]
 # REGEXP selects suites by name. For the release check it selects among all suites, also those of other checks.
 set -euo pipefail
 cd "$(dirname "$0")/.."
-check=${1:?name the check: release-check or nightly}
+check=${1:?name the check: ci, release-check or nightly}
 only=${2:-}
 unset ONLY MAKEFLAGS # the caller's variables must not change the suites
-git diff --quiet HEAD || { echo "results are kept by commit: commit or revert your changes first" >&2; exit 2; }
 results=.cache/$check/$(git rev-parse --short=12 HEAD)
+if ! git diff --quiet HEAD; then
+  [ "$check" = ci ] || { echo "results are kept by commit: commit or revert your changes first" >&2; exit 2; }
+  results=.cache/$check/uncommitted
+  rm -rf "$results"
+fi
 mkdir -p "$results"
-# The commands of the suites choose their samples by it, as .ci/run does.
+# The commands of the suites choose their samples and schedules by it: other ones at another commit, the same ones at the same.
 export seed=$((16#$(git rev-parse HEAD | cut -c1-12)))
 source tools/needs.sh
 
@@ -85,6 +90,7 @@ await_one() {
   wait "${running[$name]}" || true
   kill -KILL -- "-${running[$name]}" 2>/dev/null || true # nodes that a crashed suite has left would slow down the others
   unset "running[$name]"
+  [ "$check" != ci ] || { printf '\n=== %s\n' "$name" && cat "$results/$name.log"; }
   printf '%3d min  %-22s%s\n' $((SECONDS / 60)) "$name" "$(cat "$results/$name")" >&2
 }
 
@@ -102,13 +108,18 @@ run_all() { # name…
 }
 
 report() {
-  local name count=0
+  local name count=0 tolerated=0
   for name in "${suites[@]}"; do
     printf '%-22s%s\n' "$name" "$(cat "$results/$name")"
-    if passed "$name"; then count=$((count + 1)); fi
+    if passed "$name"; then
+      count=$((count + 1))
+    elif [ "$check" = ci ] && grep -qs ^skipped "$results/$name"; then
+      echo "SKIPPED: $name"
+      tolerated=$((tolerated + 1))
+    fi
   done
   echo "$count of ${#suites[@]} suites passed; this run took $((SECONDS / 60)) min"
-  [ "$count" = ${#suites[@]} ]
+  [ $((count + tolerated)) = ${#suites[@]} ]
 }
 
 clean_up() {

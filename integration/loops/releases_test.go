@@ -46,14 +46,15 @@ func requireListed(t *testing.T, recording string) {
 	}
 }
 
-// sampledReleases returns all releases, or the last one and as many others as -sample says. Each costs a build.
+// sampledReleases returns all releases, or the last one and as many others as -sample says, none if that is negative. Each
+// costs a build.
 func sampledReleases(t *testing.T) []release {
 	if *sampleSize == 0 {
 		return releases
 	}
 	last := len(releases) - 1
 	sample := []release{releases[last]}
-	for _, i := range e2e.Random(t).Perm(last)[:min(last, *sampleSize)] {
+	for _, i := range e2e.Random(t).Perm(last)[:min(last, max(0, *sampleSize))] {
 		sample = append(sample, releases[i])
 	}
 	return sample
