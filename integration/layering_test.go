@@ -63,7 +63,8 @@ var rules = []rule{
 	{"transport/console", "transport/console/internal/ transport/client transport/dialect " +
 		"fsm/access fsm/metadata fsm/promise logstore/record docs",
 		"it shows what any client could learn, and asks with the rights of whoever looks"},
-	{"transport/schemas", "", "it reads what a schema registry describes, and knows no cluster"},
+	{"transport/schemas/internal/", "transport/schemas/internal/jsontree", "they convert the bytes that they are given"},
+	{"transport/schemas", "transport/schemas/internal/", "it reads what a schema registry describes, and knows no cluster"},
 	{"transport/rpc", "transport transport/certs", "it sends requests to other nodes and does not know what they mean"},
 	{"transport", "transport/internal/limit logstore/record transport/certs", "connections do not know what the requests on them mean"},
 

@@ -2,7 +2,6 @@ package schemas
 
 import (
 	"context"
-	"encoding/json"
 	"errors"
 
 	"github.com/bufbuild/protocompile"
@@ -14,22 +13,32 @@ import (
 	"google.golang.org/protobuf/reflect/protoreflect"
 	"google.golang.org/protobuf/reflect/protoregistry"
 	"google.golang.org/protobuf/types/dynamicpb"
+
+	"cordwood/transport/schemas/internal/avrojson"
 )
 
-func avroDecoder(parts []source) (func([]byte) ([]byte, error), error) {
-	var cache avro.SchemaCache
-	var s *avro.Schema
+func textsOf(parts []source) (texts []string) {
 	for _, p := range parts {
-		text, err := withoutDefaults(p.text)
-		if err != nil {
-			return nil, err
-		}
-		if s, err = cache.Parse(text, avro.WithLaxNames(nil)); err != nil {
-			return nil, err
-		}
+		texts = append(texts, p.text)
 	}
+	return texts
+}
+
+// decodeFunc turns the payload of a record into JSON.
+type decodeFunc func(payload []byte) ([]byte, error)
+
+// avroDecoders returns a decoder for each form of logical types.
+func avroDecoders(parts []source) (raw, readable decodeFunc, err error) {
+	t, s, err := avrojson.Parse(textsOf(parts))
+	if err != nil {
+		return nil, nil, err
+	}
+	return rawAvroDecoder(s), t.Readable, nil
+}
+
+func rawAvroDecoder(s *avro.Schema) decodeFunc {
 	if string(s.Canonical()) == `"bytes"` { // serializers write top-level bytes without Avro's length prefix
-		return func(b []byte) ([]byte, error) { return s.EncodeJSON(b) }, nil
+		return func(b []byte) ([]byte, error) { return s.EncodeJSON(b) }
 	}
 	return func(b []byte) ([]byte, error) {
 		var v any
@@ -41,32 +50,6 @@ func avroDecoder(parts []source) (func([]byte) ([]byte, error), error) {
 			return nil, errMismatch
 		}
 		return s.EncodeJSON(v)
-	}, nil
-}
-
-// withoutDefaults removes the default values from an Avro schema. Registries hold schemas with invalid ones, and decoding with the
-// writer's schema uses none.
-func withoutDefaults(schema string) (string, error) {
-	var root any
-	if err := json.Unmarshal([]byte(schema), &root); err != nil {
-		return "", err
-	}
-	deleteDefaults(root)
-	text, err := json.Marshal(root)
-	return string(text), err
-}
-
-func deleteDefaults(node any) {
-	switch node := node.(type) {
-	case map[string]any:
-		delete(node, "default")
-		for _, child := range node {
-			deleteDefaults(child)
-		}
-	case []any:
-		for _, child := range node {
-			deleteDefaults(child)
-		}
 	}
 }
 
@@ -75,7 +58,7 @@ const rootFile = "record.proto\x00"
 
 const depthMax = 32 // of nested messages
 
-func protobufDecoder(ctx context.Context, parts []source) (func([]byte) ([]byte, error), error) {
+func compileProtobuf(ctx context.Context, parts []source) (linker.File, error) {
 	texts := map[string]string{}
 	for _, p := range parts {
 		name := p.name
@@ -95,13 +78,21 @@ func protobufDecoder(ctx context.Context, parts []source) (func([]byte) ([]byte,
 	if err != nil {
 		return nil, err
 	}
-	types := typeResolver{linker.ResolverFromFile(files[0])}
+	return files[0], nil
+}
+
+func protobufDecoder(ctx context.Context, parts []source) (decodeFunc, error) {
+	file, err := compileProtobuf(ctx, parts)
+	if err != nil {
+		return nil, err
+	}
+	types := typeResolver{linker.ResolverFromFile(file)}
 	return func(b []byte) ([]byte, error) {
 		path, rest, err := (&sr.ConfluentHeader{}).DecodeIndex(b, depthMax)
 		if err != nil {
 			return nil, err
 		}
-		message, err := messageAt(files[0].Messages(), path)
+		message, err := messageAt(file.Messages(), path)
 		if err != nil {
 			return nil, err
 		}

@@ -1,5 +1,5 @@
-// Package schemas decodes Avro, Protobuf and JSON records in Confluent's wire format, using a schema registry (Confluent, Redpanda or
-// Apicurio).
+// Package schemas decodes and encodes Avro, Protobuf and JSON records in Confluent's wire format, using a schema registry (Confluent,
+// Redpanda or Apicurio).
 package schemas
 
 import (
@@ -15,6 +15,8 @@ import (
 	"time"
 
 	"github.com/twmb/franz-go/pkg/sr"
+
+	"cordwood/transport/schemas/internal/avrojson"
 )
 
 const (
@@ -40,11 +42,12 @@ type Registry struct {
 
 // schema is a cache entry. ready is closed once the other fields are set.
 type schema struct {
-	ready   chan struct{}
-	kind    string
-	decode  func(value []byte) ([]byte, error)
-	err     error
-	retryAt time.Time // zero unless the load failed
+	ready    chan struct{}
+	kind     string
+	decode   decodeFunc
+	readable decodeFunc // nil: the format has one form
+	err      error
+	retryAt  time.Time // zero unless the load failed
 }
 
 // New returns a Registry for a URL such as http://registry:8081. It connects on first use.
@@ -78,6 +81,15 @@ var (
 
 // JSON decodes a key or value and returns its format: avro, protobuf or json. On error, callers should show the raw bytes.
 func (r *Registry) JSON(ctx context.Context, value []byte) (kind string, text []byte, err error) {
+	return r.decode(ctx, value, avrojson.Raw)
+}
+
+// ReadableJSON is JSON with Avro's decimals, dates, times and UUIDs as text. It names the branch of a union that has several besides null.
+func (r *Registry) ReadableJSON(ctx context.Context, value []byte) (kind string, text []byte, err error) {
+	return r.decode(ctx, value, avrojson.Readable)
+}
+
+func (r *Registry) decode(ctx context.Context, value []byte, form avrojson.Form) (kind string, text []byte, err error) {
 	id, payload, ok := splitHeader(value)
 	if !ok {
 		return "", nil, errNoSchemaID
@@ -89,7 +101,11 @@ func (r *Registry) JSON(ctx context.Context, value []byte) (kind string, text []
 	if err != nil {
 		return "", nil, err
 	}
-	if text, err = s.decode(payload); err == nil && !json.Valid(text) {
+	decode := s.decode
+	if form == avrojson.Readable && s.readable != nil {
+		decode = s.readable
+	}
+	if text, err = decode(payload); err == nil && !json.Valid(text) {
 		err = errMismatch
 	}
 	return s.kind, text, err
@@ -130,7 +146,7 @@ func (r *Registry) load(ctx context.Context, id schemaID, s *schema) {
 	found, err := id.fetch(ctx, r.client)
 	absent := statusOf(err) == http.StatusNotFound // any binary value may look like a header
 	if err == nil {
-		s.kind, s.decode, err = r.decoder(ctx, &found)
+		err = r.compile(ctx, &found, s)
 	}
 	now, status := time.Now(), statusOf(err)
 	request, unreachable := errors.AsType[*url.Error](err)
@@ -165,24 +181,27 @@ func statusOf(err error) int {
 	return 0
 }
 
-// decoder compiles a schema.
-func (r *Registry) decoder(ctx context.Context, s *sr.Schema) (kind string, decode func([]byte) ([]byte, error), err error) {
+// compile sets the kind and the decoders of a cache entry.
+func (r *Registry) compile(ctx context.Context, s *sr.Schema, into *schema) (err error) {
 	if s.Type == sr.TypeJSON { // self-describing, so its references are not needed
-		return "json", func(b []byte) ([]byte, error) { return b, nil }, nil
+		into.kind, into.decode = "json", func(b []byte) ([]byte, error) { return b, nil }
+		return nil
 	}
 	parts := &sources{client: r.client, seen: map[string]bool{}}
 	if err := parts.add(ctx, "", s); err != nil {
-		return "", nil, err
+		return err
 	}
 	switch s.Type {
 	case sr.TypeAvro:
-		decode, err = avroDecoder(parts.list)
-		return "avro", decode, err
+		into.kind = "avro"
+		into.decode, into.readable, err = avroDecoders(parts.list)
 	case sr.TypeProtobuf:
-		decode, err = protobufDecoder(ctx, parts.list)
-		return "protobuf", decode, err
+		into.kind = "protobuf"
+		into.decode, err = protobufDecoder(ctx, parts.list)
+	default:
+		err = fmt.Errorf("unsupported schema type %s", s.Type)
 	}
-	return "", nil, fmt.Errorf("unsupported schema type %s", s.Type)
+	return err
 }
 
 // source is a schema and its reference name, which is empty for the root.

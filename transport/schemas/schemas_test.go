@@ -156,7 +156,8 @@ func TestRecordsCannotUseUpMemory(t *testing.T) {
 }
 
 func FuzzJSON(f *testing.F) {
-	schema, err := avroDecoder([]source{{"", strings.Replace(money, `"long"`, `["null","long",{"type":"map","values":"bytes"}]`, 1)}})
+	union := strings.Replace(money, `"long"`, `["null","long",{"type":"map","values":"bytes"}]`, 1)
+	raw, readable, err := avroDecoders([]source{{"", union}})
 	require.NoError(f, err)
 	message, err := protobufDecoder(f.Context(), []source{{"", `syntax = "proto3";
 		message A { string s = 1; repeated A more = 2; map<int32, bytes> m = 3; }`}})
@@ -167,7 +168,7 @@ func FuzzJSON(f *testing.F) {
 			require.NotEmpty(t, id.String())
 			require.Equal(t, string(b), string(id)+string(payload))
 		}
-		for _, read := range []func([]byte) ([]byte, error){schema, message} {
+		for _, read := range []decodeFunc{raw, readable, message} {
 			if text, err := read(b); err == nil {
 				require.True(t, json.Valid(text), "%q", text)
 			}
