@@ -4,11 +4,13 @@ import (
 	"bufio"
 	"context"
 	"io"
+	"net"
 	"slices"
 	"strings"
 	"testing"
 	"time"
 
+	"github.com/stretchr/testify/assert"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -28,53 +30,60 @@ func TestCommandsUseTheAddressesThatAreBrokers(t *testing.T) {
 				r := cordwood(t, brokers, "", "cluster", "info")
 				require.Equal(t, cli.ExitDone, r.code, "%s: %s", brokers, r.err)
 				require.Contains(t, r.out, "CLUSTER 5L6g3nShT-eMCtK--X86sw")
-				if bad != web {
-					require.NotContains(t, r.err, "is not a broker")
-				}
+				require.NotContains(t, r.err, "is not a broker")
 			}
 			require.Less(t, time.Since(begun), 10*time.Second, "%s: the bad address holds up the others", brokers)
 		}
 	}
 }
 
-// Once a broker has responded, a command waits only briefly for the other addresses. So this broker responds after the warning.
-func TestWebServerAmongTheBrokersIsReported(t *testing.T) {
+func TestWebServerIsReportedOnceTheCommandHasFailed(t *testing.T) {
 	t.Parallel()
-	f := clienttest.ThreeNodes(t)
-	_, _, web := clitest.BadAddresses(t)
-	warned, releaseBroker := context.WithCancel(t.Context())
-	defer releaseBroker()
-	metadata := f.Handle(kmsg.Metadata, nil)
-	f.Handle(kmsg.Metadata, func(r kmsg.Request) kmsg.Response {
-		<-warned.Done()
-		return metadata(r)
-	})
+	refuses, _, web := clitest.BadAddresses(t)
+	require.EventuallyWithT(t, func(c *assert.CollectT) { // a busy machine may miss the probe's time limit
+		r := cordwood(t, refuses+","+web, "", "topic", "list", "--timeout", "300ms")
+		assert.Equal(c, cli.ExitUnreachable, r.code)
+		assert.Contains(c, r.err, "error: "+web+" is not a broker: it responds like a web server")
+	}, time.Minute, time.Millisecond)
+}
+
+// A broker would read an HTTP request as the size of one of 1.2 GB.
+func TestSlowBrokerGetsNoHTTPRequest(t *testing.T) {
+	t.Parallel()
+	slow, err := net.Listen("tcp", "127.0.0.1:0")
+	require.NoError(t, err)
+	ctx, interrupt := context.WithCancel(t.Context())
+	defer interrupt()
 	printed, stderr := io.Pipe()
-	exitCode := make(chan int, 1)
 	go func() {
-		args := []string{"-b", web + "," + f.Addr, "topic", "list", "--timeout", "1m"}
-		exitCode <- run(t.Context(), args, strings.NewReader(""), io.Discard, stderr)
+		run(ctx, []string{"-b", slow.Addr().String(), "topic", "list", "--timeout", "1m"}, strings.NewReader(""), io.Discard, stderr)
 		_ = stderr.Close()
 	}()
-	warnings := 0
-	for lines := bufio.NewScanner(printed); lines.Scan(); {
-		if lines.Text() == web+" is not a broker: it responds like a web server" {
-			warnings++
-			releaseBroker()
-		}
+	for lines := bufio.NewScanner(printed); lines.Scan(); { // the first says that it has not responded for a second
+		interrupt()
 	}
-	require.Equal(t, 1, warnings)
-	require.Equal(t, cli.ExitDone, <-exitCode)
+	last, err := net.Dial("tcp", slow.Addr().String())
+	require.NoError(t, err)
+	defer last.Close()
+	defer slow.Close()
+	for {
+		conn, err := slow.Accept()
+		require.NoError(t, err)
+		defer conn.Close()
+		if conn.RemoteAddr().String() == last.LocalAddr().String() {
+			return
+		}
+		received, _ := io.ReadAll(io.LimitReader(conn, 4)) // a reset connection has no bytes
+		require.NotEqual(t, "HEAD", string(received))
+	}
 }
 
 func TestTroubleWithAllAddressesIsReportedAtOnce(t *testing.T) {
 	t.Parallel()
-	refuses, silent, web := clitest.BadAddresses(t)
+	refuses, silent, _ := clitest.BadAddresses(t)
 	for _, c := range []struct{ brokers, first string }{
 		{refuses, refuses + " refuses connections: trying again for 1m0s (--timeout)"},
 		{silent, silent + " does not respond: trying for 1m0s (--timeout)"},
-		{web, "error: " + web + " is not a broker: it responds like a web server"},
-		{web + "," + refuses, web + " is not a broker: it responds like a web server"},
 	} {
 		ctx, cancel := context.WithTimeout(t.Context(), 20*time.Second)
 		said, err := io.Pipe()
@@ -93,9 +102,7 @@ func TestTroubleWithAllAddressesIsReportedAtOnce(t *testing.T) {
 		require.NoError(t, ctx.Err(), "told only at the end")
 		cancel()
 		_, _ = io.Copy(io.Discard, said)
-		if code := <-ended; c.brokers == web {
-			require.Equal(t, cli.ExitUnreachable, code)
-		}
+		<-ended
 	}
 }
 

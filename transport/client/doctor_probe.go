@@ -148,7 +148,9 @@ func (e *endpoint) probeKafka(ctx context.Context, o Options) {
 	k, err := o.open(kgo.RequestTimeoutOverhead(min(max(o.Timeout, timeoutOverhead), 15*time.Minute))) // the limits of kgo
 	if err == nil {
 		e.client = &Client{Client: k, opt: o, localBroker: &localBroker{Broker: k.SeedBrokers()[0]}}
-		err = o.probeSeed(ctx, e.broker(), e.address)
+		if err = o.probeSeed(ctx, e.broker(), e.address); err != nil {
+			err = cmp.Or(o.webServerAmong(ctx, []seed{{address: e.address, err: err}}), err)
+		}
 	}
 	if err == nil {
 		e.meta, err = fetchMetadata(ctx, e.broker(), []string{})

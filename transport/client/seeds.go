@@ -1,6 +1,7 @@
 package client
 
 import (
+	"cmp"
 	"context"
 	"errors"
 	"io"
@@ -15,9 +16,9 @@ import (
 )
 
 const (
-	silentAfter    = time.Second            // before OnSeed is called for an unresponsive seed
-	httpProbeDelay = 50 * time.Millisecond  // before an unresponsive seed is probed for HTTP
-	seedGrace      = 200 * time.Millisecond // for the other seeds, once one has responded
+	silentAfter      = time.Second            // before OnSeed is called for an unresponsive seed
+	httpProbeTimeout = 500 * time.Millisecond // after the time to connect has run out
+	seedGrace        = 200 * time.Millisecond // for the other seeds, once one has responded
 )
 
 // ErrSilent is passed to OnSeed for a seed that neither responds nor refuses the connection.
@@ -90,6 +91,9 @@ func (o *Options) probeSeeds(ctx context.Context, k *kgo.Client) error {
 		case <-grace:
 			return keepUsable(k, seeds)
 		case <-ctx.Done():
+			if grace == nil {
+				return cmp.Or(o.webServerAmong(ctx, seeds), lastError(seeds, ctx.Err()))
+			}
 			return lastError(seeds, ctx.Err())
 		}
 		if !slices.ContainsFunc(seeds, func(s seed) bool { return !s.fatal() }) {
@@ -112,27 +116,14 @@ func (o *Options) probeSeeds(ctx context.Context, k *kgo.Client) error {
 }
 
 // probeSeed sends one Metadata request to a seed.
-func (o *Options) probeSeed(probeCtx context.Context, b *kgo.Broker, address string) error {
-	ctx, stop := context.WithCancelCause(probeCtx)
-	var wg sync.WaitGroup
-	defer wg.Wait()
-	defer stop(nil)
-	wg.Go(func() {
-		if o.TLS == nil && Pause(ctx, httpProbeDelay) && speaksHTTP(ctx, address) {
-			stop(&NoBrokerError{Address: address, Web: true})
-		}
-	})
+func (o *Options) probeSeed(ctx context.Context, b *kgo.Broker, address string) error {
 	req := kmsg.NewPtrMetadataRequest()
 	req.Topics = []kmsg.MetadataRequestTopic{}
 	_, err := b.Request(ctx, req)
-	var web *NoBrokerError
-	switch {
-	case err == nil:
+	if err == nil {
 		return nil
-	case errors.As(context.Cause(ctx), &web):
-		return web
 	}
-	if mismatch := o.Security.mismatch(probeCtx, address, err); mismatch != nil {
+	if mismatch := o.Security.mismatch(ctx, address, err); mismatch != nil {
 		return mismatch
 	}
 	if strings.Contains(err.Error(), "invalid large response size") {
@@ -154,6 +145,27 @@ func (closedError) Error() string {
 }
 
 func (e closedError) Unwrap() error { return e.cause }
+
+// webServerAmong returns a *NoBrokerError for the first seed that is a web server, or nil. It is only for a connection attempt that has
+// failed, because a broker reads the probe as the size of a request of 1.2 GB.
+func (o *Options) webServerAmong(attempt context.Context, seeds []seed) error {
+	if o.TLS != nil || errors.Is(attempt.Err(), context.Canceled) {
+		return nil
+	}
+	ctx, cancel := context.WithTimeout(context.WithoutCancel(attempt), httpProbeTimeout)
+	defer cancel()
+	found := make([]error, len(seeds))
+	var wg sync.WaitGroup
+	for i := range seeds {
+		wg.Go(func() {
+			if s := &seeds[i]; !s.fatal() && speaksHTTP(ctx, s.address) {
+				found[i] = &NoBrokerError{Address: s.address, Web: true}
+			}
+		})
+	}
+	wg.Wait()
+	return cmp.Or(found...)
+}
 
 // speaksHTTP reports whether a web server listens at an address. Many wait for the end of a line, which a Kafka request does not have, so
 // they appear to hang. A broker closes the connection.

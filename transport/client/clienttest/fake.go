@@ -135,7 +135,7 @@ func (f *Fake) accept() {
 	}
 }
 
-// maxRequestBytes rejects the HTTP and TLS probes that a client sends to a slow node: as a size, "HEAD" is 1.2 GB.
+// maxRequestBytes rejects the HTTP and TLS probes that a client sends to an unresponsive node: as a size, "HEAD" is 1.2 GB.
 const maxRequestBytes = 100 << 20
 
 func (f *Fake) serve(c net.Conn) {

@@ -6,8 +6,8 @@ import (
 	"net"
 )
 
-// Listen is for kfake.ListenFn. It ends connections that begin with an HTTP request. client.Connect sends one to a seed that is slow to
-// respond, as it is on a busy machine, and kfake would take "HEAD" for a size and allocate 1.2 GB.
+// Listen is for kfake.ListenFn. It ends connections that begin with an HTTP request. client.Connect sends one after it has timed out, and
+// kfake would take "HEAD" for a size and allocate 1.2 GB.
 func Listen(network, address string) (net.Listener, error) {
 	l, err := net.Listen(network, address)
 	return kafkaListener{l}, err
