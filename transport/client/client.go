@@ -37,6 +37,9 @@ type Options struct {
 	Kafka  []kgo.Opt // further options of the Kafka client, such as those of a producer
 	// FollowProgress lets a request or response take any time while its bytes keep moving. Kafka must then have no option for dialing.
 	FollowProgress bool
+	// OnProduced is called, possibly concurrently, for each partition of each Produce response, before the Kafka client handles or retries
+	// it. It needs FollowProgress. May be nil.
+	OnProduced func(partition int32, errorCode int16, message *string)
 }
 
 // Gap describes a part of a result that is missing because a node did not respond.

@@ -34,6 +34,9 @@ func (o *Options) dial(ctx context.Context, network, address string) (net.Conn, 
 	if err != nil {
 		return nil, err
 	}
+	if o.OnProduced != nil {
+		return &produceWatchConn{Conn: newProgressConn(conn), report: o.OnProduced, versions: map[int32]int16{}}, nil
+	}
 	return newProgressConn(conn), nil
 }
 

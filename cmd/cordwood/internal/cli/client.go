@@ -17,6 +17,14 @@ import (
 
 // Connect returns a client that has reached one of --brokers. The caller closes it.
 func (a *App) Connect(ctx context.Context, opts ...kgo.Opt) (*client.Client, error) {
+	return a.ConnectProducer(ctx, nil, opts...)
+}
+
+// ProducedFunc is client.Options.OnProduced.
+type ProducedFunc = func(partition int32, errorCode int16, message *string)
+
+// ConnectProducer is Connect for a client that reports the results in its Produce responses.
+func (a *App) ConnectProducer(ctx context.Context, onProduced ProducedFunc, opts ...kgo.Opt) (*client.Client, error) {
 	opts = append(opts, kgo.WithHooks(&changeTracker{a}))
 	if a.Verbose {
 		opts = append(opts, kgo.WithHooks(&RequestLog{App: a}))
@@ -27,6 +35,7 @@ func (a *App) Connect(ctx context.Context, opts ...kgo.Opt) (*client.Client, err
 	}
 	o.Timeout, o.Version, o.OnGap, o.OnSeed, o.Kafka = a.Timeout, BuildVersion(), a.NoteGap, a.noteSeed, opts
 	o.FollowProgress, o.NodeTimeout = true, nodeTimeout(a.Timeout)
+	o.OnProduced = onProduced
 	return client.Connect(ctx, o)
 }
 

@@ -15,8 +15,9 @@ const maxRequestBytes = 1 << 30
 // LargeProducer sends records one by one, and leaves their size limit to the topic. An ordinary producer cannot: its batch size also
 // limits a record before compression, and raising it would combine small records into batches that the topic refuses.
 type LargeProducer struct {
-	App     *App
-	Options []kgo.Opt
+	App        *App
+	Options    []kgo.Opt
+	OnProduced ProducedFunc // may be nil
 
 	client *client.Client // connected by the first record
 }
@@ -27,7 +28,7 @@ func (p *LargeProducer) Produce(ctx context.Context, r *kgo.Record) error {
 		limits := []kgo.Opt{
 			kgo.ProducerBatchMaxBytes(maxRequestBytes), kgo.BrokerMaxWriteBytes(maxRequestBytes), kgo.MaxBufferedBytes(maxRequestBytes),
 		}
-		c, err := p.App.Connect(ctx, slices.Concat(p.Options, limits)...)
+		c, err := p.App.ConnectProducer(ctx, p.OnProduced, slices.Concat(p.Options, limits)...)
 		if err != nil {
 			return err
 		}
