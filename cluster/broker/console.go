@@ -36,13 +36,13 @@ func (b *Broker) newConsole() (*console.Console, error) {
 		if err != nil {
 			return nil, err
 		}
-		opt.Schemas = registry.JSON
+		opt.Schemas, opt.ReadableSchemas = registry.JSON, registry.ReadableJSON
 	} else if b.schemas != nil {
 		own, err := schemas.Open("http://localhost", schemas.Options{Transport: b.schemas.transportFor(decodingCaller{}), Logger: opt.Logger})
 		if err != nil {
 			return nil, err
 		}
-		opt.Schemas = own.JSON
+		opt.Schemas, opt.ReadableSchemas = own.JSON, own.ReadableJSON
 	}
 	if b.schemas != nil {
 		opt.Registry = func(who console.Caller) http.RoundTripper {

@@ -93,7 +93,7 @@ async function freePorts(n) {
 /** Starts one node that requires authentication and enforces ACLs. Commands run as its super user root, whose password is secret. */
 export async function secured() {
 	const dir = mkdtempSync(`${tmpdir()}/cordwood-console-`);
-	const [internal, external, raft, gossip, http] = (await freePorts(5)).map((port) => `127.0.0.1:${port}`);
+	const [internal, external, raft, gossip, http, registry] = (await freePorts(6)).map((port) => `127.0.0.1:${port}`);
 	const at = (address) => ({ bind: address, advertise: address });
 	const config = {
 		node: { id: 1, data_dir: 'data' },
@@ -102,6 +102,7 @@ export async function secured() {
 		raft: { ...at(raft), voters: 1 },
 		gossip: at(gossip),
 		http: { bind: http },
+		registry: { bind: registry },
 		storage: { disk_stop: '64MiB' },
 		access: { mode: 'enforce', first_user_file: 'root' },
 	};
@@ -120,7 +121,7 @@ export async function secured() {
 		await stop();
 		throw new Error(`${e.message}:\n${log}`);
 	});
-	const env = { ...process.env, CORDWOOD_BROKERS: external, CORDWOOD_USER: 'root', CORDWOOD_PASSWORD: 'secret' };
+	const env = { ...process.env, CORDWOOD_BROKERS: external, CORDWOOD_USER: 'root', CORDWOOD_PASSWORD: 'secret', SCHEMA_REGISTRY_URL: `http://${registry}` };
 	return { url: `http://root:secret@${http}`, urlOf: (user) => `http://${user}:secret@${http}`, shell: shellWith(env), stop };
 }
 

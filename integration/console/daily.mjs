@@ -228,6 +228,49 @@ export function dailyTests(browser, { lab, command, shell }) {
 			await page.close();
 		},
 
+		/** Both configs are offered although DescribeConfigs omits them until they are set. */
+		async protectTopic() {
+			await command('topic', 'create', 'ledger', '-p', '1', '-r', '3', '-c', 'retention.bytes=1073741824', '-c', 'unclean.leader.election.enable=false');
+			const page = await visit('topic.html?name=ledger#configuration');
+			await waitForText(page, '#keeps', /^Retention: 7\sd or 1\sGiB per partition. Deletion protection: off. Append conditions: off.$/);
+			for (const [config, value, isHazard, shown] of [
+				['deletion.protection', 'true', false, /Deletion protection: on/],
+				['append.conditions', 'required', true, /Append conditions: required/],
+				['retention.ms', '-1', false, /Retention: 1\sGiB per partition/],
+				['deletion.protection', 'false', true, /Deletion protection: off/],
+			]) {
+				await page.locator(`[aria-label="Change ${config}"]`).click();
+				await fill(page, { '#value': value });
+				if (isHazard) {
+					assert.match(await submit(page), /to confirm/, config);
+					await fill(page, { '#sure': 'ledger' });
+				}
+				assert.equal(await submit(page), true);
+				await waitForText(page, '#keeps', shown);
+				await until(`${config} is ${value}`, async () => (await json('topic', 'describe', 'ledger')).topics[0].configs[config] === value);
+			}
+			await inspectAll(page, 'topic-protected');
+			await page.close();
+		},
+
+		async logicalTypes() {
+			const node = await secured();
+			try {
+				const net = { type: 'bytes', logicalType: 'decimal', precision: 5, scale: 2 };
+				await node.shell('cordwood topic create prices -p 1 -r 1');
+				await node.shell('cordwood schema register prices-value <(cat <&0) --type avro', JSON.stringify({ type: 'record', name: 'Price', fields: [{ name: 'net', type: net }] }));
+				await node.shell('cordwood produce prices --schema prices-value --logical-types readable', '{"net":-9.3}\n{"net":1}\n');
+				for (const range of ['', '&in=all']) {
+					const page = await open(browser, `${node.url}/topic.html?name=prices&q=-9.30${range}#messages`, { settle: 0 });
+					await waitForText(page, '#panel tbody', /"net"/);
+					assert.deepEqual((await cells(page, '#panel')).map((r) => r[4].match(/{.*}/)[0]), ['{"net":"-9.30"}']);
+					await page.close();
+				}
+			} finally {
+				await node.stop();
+			}
+		},
+
 		async changeAccess() {
 			const node = await secured();
 			try {

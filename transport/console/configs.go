@@ -59,6 +59,12 @@ func (q *apiRequest) topicSettings(t *client.Topic) ([]Setting, error) {
 		}
 		out = append(out, s)
 	}
+	for _, name := range []string{metadata.SettingAppendConditions, metadata.SettingDeletionProtection} { // described only once they are set
+		definition, _ := metadata.LookupSetting(name)
+		if !slices.ContainsFunc(out, func(s Setting) bool { return s.Name == name }) {
+			out = append(out, Setting{Name: name, Value: definition.Default, Default: definition.Default, Doc: definition.Documentation()})
+		}
+	}
 	return out, nil
 }
 

@@ -28,7 +28,7 @@ type Caller struct {
 	Host      string // client address; "" without authentication, when all callers have the same permissions
 }
 
-// Options configure a Console. All but Hosts, Allows, Schemas and Registry are required.
+// Options configure a Console. All but Hosts, Allows, Schemas, ReadableSchemas and Registry are required.
 type Options struct {
 	Node    int32
 	Version string
@@ -48,6 +48,8 @@ type Options struct {
 	Writable bool
 	// Schemas decodes a key or value to JSON using a schema registry, and returns its format; may be nil.
 	Schemas func(ctx context.Context, b []byte) (kind string, text []byte, err error)
+	// ReadableSchemas is Schemas with Avro's logical types as text; nil: Schemas is used.
+	ReadableSchemas func(ctx context.Context, b []byte) (kind string, text []byte, err error)
 	// Registry returns a transport to the node's own schema registry, with the caller's permissions; nil if it has none.
 	Registry func(caller Caller) http.RoundTripper
 	// Read audits a read of a topic's records. It must not block.

@@ -77,6 +77,18 @@ func lastHeader(headers [][2][]byte, name string) []byte {
 	return nil
 }
 
+var logicalTypesParam = param{"logicalTypes", "string", "form of Avro's decimals, dates, times and UUIDs: raw (default) or readable"}
+
+// chooseLogicalTypes reads logicalTypesParam.
+func (q *apiRequest) chooseLogicalTypes() error {
+	form := q.param(logicalTypesParam.name)
+	if form != "" && form != "raw" && form != "readable" {
+		return badRequest(fmt.Sprintf("logicalTypes must be raw or readable, not %.40q", form))
+	}
+	q.readable = form == "readable"
+	return nil
+}
+
 // decode returns a key or value as JSON if its schema is known, and unchanged otherwise. schemaID is from a record header and may be nil.
 func (q *apiRequest) decode(schemaID, b []byte) (format string, text []byte) {
 	if q.opt.Schemas == nil || b == nil {
@@ -86,7 +98,11 @@ func (q *apiRequest) decode(schemaID, b []byte) (format string, text []byte) {
 	if schemaID != nil {
 		framed = slices.Concat(schemaID, b)
 	}
-	format, text, err := q.opt.Schemas(q, framed)
+	toJSON := q.opt.Schemas
+	if q.readable && q.opt.ReadableSchemas != nil {
+		toJSON = q.opt.ReadableSchemas
+	}
+	format, text, err := toJSON(q, framed)
 	if err != nil {
 		return "", b
 	}

@@ -36,6 +36,9 @@ type Records struct {
 
 // serveRecords reads records: the newest, those after a position, from an offset or a time on, or a single one.
 func serveRecords(q *apiRequest) (any, error) {
+	if err := q.chooseLogicalTypes(); err != nil {
+		return nil, err
+	}
 	topic := q.param("topic")
 	limit, err := q.intParam("limit", recordsDefault, 1, recordsMax)
 	if err != nil {

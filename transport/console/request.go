@@ -27,6 +27,7 @@ type apiRequest struct {
 	*session
 	httpRequest *http.Request
 	searches    *searchLimits
+	readable    bool // see chooseLogicalTypes
 }
 
 // badRequest is an error with HTTP status 400.

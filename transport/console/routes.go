@@ -62,11 +62,11 @@ var routes = []route{
 		{"time", "integer", "from this time on, in milliseconds since 1970"}, {"after", "string", "after these offsets, such as 0:1200,1:77"},
 		{"limit", "integer", "1 to 200; of each partition where a start is given"}, {"q", "string", "text in key, value or headers"},
 		{"key", "string", "text in the key"}, {"value", "string", "text in the value"}, {"header", "string", "name, or name=text"},
-		{"exact", "boolean", "compare whole fields, with case"}},
+		{"exact", "boolean", "compare whole fields, with case"}, logicalTypesParam},
 		nil, Records{}, serveRecords},
 	{http.MethodPost, searchPath, "Search a range of records for about a second. Repeat the request with the cursor of the response, " +
 		"after throttleMillis, until the cursor is null or the search is stalled. The result is partial unless complete is true",
-		nil, searchRequest{}, searchResponse{}, serveSearch},
+		[]param{logicalTypesParam}, searchRequest{}, searchResponse{}, serveSearch},
 	{http.MethodPost, "/v1/topics/{topic}/records", "Produce a record and trace its replication", nil, NewRecord{}, Written{}, serveProduce},
 	{http.MethodDelete, "/v1/topics/{topic}/records", "Delete all records and keep the topic",
 		[]param{{"partition", "integer", "only of this one"}}, nil, Done{}, serveEmpty},

@@ -81,6 +81,9 @@ func serveSearch(q *apiRequest) (any, error) {
 	if err := req.check(); err != nil {
 		return nil, err
 	}
+	if err := q.chooseLogicalTypes(); err != nil {
+		return nil, err
+	}
 	source, err := q.newSearchSource(&req)
 	if err != nil {
 		return nil, err

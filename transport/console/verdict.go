@@ -16,7 +16,7 @@ type Verdict struct {
 	Level    string   `json:"level"`
 	Headline string   `json:"headline"`
 	Means    string   `json:"means"`   // the impact on records
-	AtRisk   string   `json:"atRisk"`  // the effect of one more failure; empty if healthy
+	AtRisk   string   `json:"atRisk"`  // failing writes, and the effect of one more failure; empty if healthy
 	Careful  string   `json:"careful"` // warning about nodes that must not be stopped, if any
 	Reasons  []Reason `json:"reasons"` // the most urgent first
 	Fine     []string `json:"fine"`    // checks that passed
@@ -385,8 +385,41 @@ func (p *snapshot) hasReason(kind string) bool {
 
 func awaitsUpgrade(r client.Reason) bool { return r.Kind == client.RepairAwaitsUpgrade }
 
-// atRisk describes the effect of one more failure.
+// atRisk describes the writes that fail now, and the effect of one more failure.
 func (p *snapshot) atRisk() string {
+	writes, records := p.writesAtRisk(), p.recordsAtRisk()
+	switch {
+	case writes != "" || records != "":
+		return strings.TrimSpace(writes + " " + records)
+	case p.counts.underReplicated > 0:
+		return "Nothing yet. " + plural(p.counts.underReplicated, "partition") + isOrAre(p.counts.underReplicated) + "under-replicated."
+	}
+	return "No acknowledged record."
+}
+
+// writesAtRisk says where producers are refused, or returns "".
+func (p *snapshot) writesAtRisk() string {
+	var refusals []string
+	for _, r := range p.health.Reasons {
+		switch r.Kind {
+		case client.Offline:
+			refusals = append(refusals, plural(r.Count, "partition")+isOrAre(r.Count)+"offline")
+		case client.UnderMinISR:
+			refusals = append(refusals, "writes with acks=all are rejected in "+plural(r.Count, "partition"))
+		case client.WritesRejected:
+			refusals = append(refusals, "some leaders reject all writes")
+		case client.DiskFull:
+			refusals = append(refusals, plural(r.Count, "node")+" "+hasOrHave(r.Count)+" no disk space for them")
+		}
+	}
+	if len(refusals) == 0 {
+		return ""
+	}
+	return "New records: " + joinAnd(refusals) + "."
+}
+
+// recordsAtRisk says which acknowledged records are in danger, or returns "".
+func (p *snapshot) recordsAtRisk() string {
 	switch n := &p.counts; {
 	case p.hasReason(client.RecordsMissing):
 		return "Acknowledged records that only one node has. Do not reset that node."
@@ -407,10 +440,8 @@ func (p *snapshot) atRisk() string {
 		return "Records that a mirror has not copied, if its source fails."
 	case p.hasReason(client.TierStoreUnavailable):
 		return "Older records that only the object store has, unless it returns."
-	case n.underReplicated > 0:
-		return "Nothing yet. " + plural(n.underReplicated, "partition") + isOrAre(n.underReplicated) + "under-replicated."
 	}
-	return "No acknowledged record."
+	return ""
 }
 
 // stopWarning names the nodes that must not be stopped now.

@@ -85,6 +85,23 @@ func TestVerdictNamesTheWorstFirstAndWhatNotToDo(t *testing.T) {
 	require.NotContains(t, v.Fine, "All nodes are up")
 }
 
+func TestRefusedWritesAreAtRisk(t *testing.T) {
+	for kind, want := range map[string]string{
+		client.NodeDown:       "Nothing yet. 1 partition is under-replicated.",
+		client.UnderMinISR:    "New records: writes with acks=all are rejected in 1 partition.",
+		client.WritesRejected: "New records: some leaders reject all writes.",
+		client.DiskFull:       "New records: 1 node has no disk space for them.",
+	} {
+		p := three(t, []int32{2}, []int32{1, 3})
+		p.health.Reasons = []client.Reason{{Kind: kind, Count: 1}}
+		require.Equal(t, want, p.verdict(&Now{}).AtRisk)
+	}
+	p := three(t, []int32{2, 3}, []int32{1})
+	p.health.Reasons = []client.Reason{{Kind: client.UnderMinISR, Count: 1}}
+	require.Equal(t, "New records: writes with acks=all are rejected in 1 partition. 1 partition has one in-sync replica. "+
+		"Another failure may lose acknowledged records.", p.verdict(&Now{}).AtRisk)
+}
+
 // TestPromisesNoMoreThanTheSettingsDo: with min.insync.replicas=3, any dead node stops writes.
 func TestPromisesNoMoreThanTheSettingsDo(t *testing.T) {
 	p := three(t, nil, []int32{1, 2, 3})

@@ -93,6 +93,8 @@ function hazardOf(name, before, after) {
 	if (deletesRecords(name, before, after)) return 'This can delete records, which cannot be undone.';
 	const weakensConditions = name === 'append.conditions' && before !== 'off' && after !== before && after !== 'required';
 	if (weakensConditions) return 'This weakens the conditional append: a fenced writer can append again.';
+	if (name === 'append.conditions' && after === 'required' && before !== after) return 'Producers that send no expected offset will be rejected.';
+	if (name === 'deletion.protection' && before === 'true' && after !== 'true') return 'The topic and its records can then be deleted.';
 	const allowsUncleanElections = safeElections.has(name) && after !== before && !safeElections.get(name).includes(after);
 	return allowsUncleanElections ? 'This allows unclean elections: a replica that lacks acknowledged records can become leader, and those records are lost.' : '';
 }

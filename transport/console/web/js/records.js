@@ -26,7 +26,7 @@ function details(topicInfo, r) {
 				class: 'btn text',
 				type: 'button',
 				onclick: async () => {
-					const response = await request(`${topicInfo.path}/records`, { partition: r.partition, at: r.offset, limit: 1 }).catch(() => null);
+					const response = await request(`${topicInfo.path}/records`, { partition: r.partition, at: r.offset, limit: 1, logicalTypes: 'readable' }).catch(() => null);
 					const one = response?.records.find((x) => id(x) === id(r));
 					if (one) value.textContent = pretty(one.value) + (one.value.cut ? '\n… truncated' : '');
 					showAll.remove();

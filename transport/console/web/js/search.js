@@ -24,7 +24,7 @@ export async function* steps(path, query, { after, limit, signal }) {
 	do {
 		if (step?.throttleMillis) await pause(step.throttleMillis, signal);
 		try {
-			step = await request(`${path}/search`, {}, { method: 'POST', body: { ...query, cursor: step?.cursor, limit: limit() }, signal });
+			step = await request(`${path}/search`, { logicalTypes: 'readable' }, { method: 'POST', body: { ...query, cursor: step?.cursor, limit: limit() }, signal });
 		} catch (e) {
 			if (signal.aborted) return;
 			throw e;

@@ -151,7 +151,7 @@ function liveView(box, topicInfo, query, searchAll) {
 		showNotes(notes, response.missing);
 		draw();
 	};
-	const params = () => ({ q, key, value, header, exact, partition, ...position() });
+	const params = () => ({ q, key, value, header, exact, partition, logicalTypes: 'readable', ...position() });
 	return poll(`${topicInfo.path}/records`, params, show, { failed: errorHandler(errorBox) }).stop;
 }
 

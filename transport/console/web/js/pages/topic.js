@@ -24,6 +24,20 @@ const tabs = {
 	write: ['Produce', writeTab],
 };
 
+/** Says how long a topic keeps records, and what protects them. */
+function keeps(settings) {
+	const value = (name) => settings.find((s) => s.name === name)?.value ?? '';
+	const [time, size] = ['retention.ms', 'retention.bytes'].map((name) => withUnit(name, value(name)));
+	const limits = [time !== 'unlimited' && time, size !== 'unlimited' && `${size} per partition`].filter(Boolean);
+	const policy = value('cleanup.policy');
+	const retention = (policy.includes('delete') && limits.join(' or ')) || 'unlimited';
+	return [
+		`Retention: ${retention}${policy.includes('compact') ? ', compacted' : ''}.`,
+		`Deletion protection: ${value('deletion.protection') === 'true' ? 'on' : 'off'}.`,
+		`Append conditions: ${value('append.conditions')}.`,
+	].join(' ');
+}
+
 export async function topic() {
 	const name = new URLSearchParams(location.search).get('name') || '';
 	document.title = `${name} · Cordwood`;
@@ -46,6 +60,7 @@ export async function topic() {
 	const meaning = () => {
 		const when = { quorum: 'once a majority of its replicas has it', isr: 'once every in-sync replica has it' }[topicInfo.rule] || 'once both commit rules are met';
 		setText($('#meaning'), `A record is acknowledged ${when}, ${topicInfo.durability === 'disk' ? 'on disk' : 'in memory'}.`);
+		setText($('#keeps'), topicInfo.configsHidden ? '' : keeps(topicInfo.settings));
 		setText($('#read-only'), `Read-only: ${topicInfo.readOnly}.`).hidden = !topicInfo.readOnly;
 	};
 	meaning();
