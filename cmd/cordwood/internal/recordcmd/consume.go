@@ -1,6 +1,7 @@
 package recordcmd
 
 import (
+	"cmp"
 	"context"
 	"fmt"
 	"strconv"
@@ -8,6 +9,7 @@ import (
 	"time"
 
 	"github.com/spf13/cobra"
+	"github.com/spf13/pflag"
 	"github.com/twmb/franz-go/pkg/kgo"
 
 	"cordwood/cmd/cordwood/internal/cli"
@@ -57,18 +59,21 @@ func viewRecord(r *kgo.Record) recordView {
 }
 
 type consumeOptions struct {
-	topic      string
-	group      string // empty: read partitions without a group
-	offset     string
-	count      int64
-	toEnd      bool
-	format     string
-	partitions []int32
-	committed  bool   // read_committed
-	rack       string // empty: read from the leaders
-	share      shareOptions
-	decode     bool
-	registry   cli.RegistryFlag
+	topic        string
+	group        string // empty: read partitions without a group
+	offset       string
+	hasOffset    bool   // -O or --from-beginning was given
+	until        string // empty: no such limit
+	count        int64
+	toEnd        bool
+	format       string
+	partitions   []int32
+	committed    bool   // read_committed
+	rack         string // empty: read from the leaders
+	share        shareOptions
+	decode       bool
+	logicalTypes string
+	registry     cli.RegistryFlag
 }
 
 // NewConsumeCommand returns the consume command.
@@ -81,6 +86,7 @@ func NewConsumeCommand(a *cli.App) *cobra.Command {
 
 Where to start (-O): beginning, end, 47 (that offset), +5 (five after the beginning), -5 (five before the end),
 @TIME (the first record at or after TIME: milliseconds since 1970, 2006-01-02T15:04:05Z, or -15m for a while ago).
+--until takes the same forms, and stops each partition before that record, or at its current end.
 
 Letters of -f: %t topic, %p partition, %o offset, %k key, %v or %s value, %K and %S their lengths (-1: none),
 %h headers, %T time of the record, %m the same in milliseconds since 1970, %e leader epoch, %% a percent sign;
@@ -100,6 +106,7 @@ command ends, which is after half of the lock duration at the latest. Only -n wi
 
 With --isolation-level read_committed, aborted records are skipped, and the end is the first record of the oldest open transaction.`,
 		Example: "  cordwood consume orders -O beginning -n 2 -f '%p:%o %T %k %v\\n'\n  cordwood consume orders -e -o json\n" +
+			"  cordwood consume orders -O @-2h --until @-1h\n  cordwood consume orders --decode --logical-types readable\n" +
 			"  cordwood consume orders -g billing\n  cordwood consume jobs --share-group workers",
 		ValidArgsFunction: a.CompleteTopics,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -113,8 +120,8 @@ With --isolation-level read_committed, aborted records are skipped, and the end 
 			if err := o.share.check(cmd.Flags()); err != nil {
 				return err
 			}
-			if cmd.Flags().Changed("registry") && !o.decode {
-				return cli.Usage("--registry needs --decode")
+			if err := o.check(cmd.Flags()); err != nil {
+				return err
 			}
 			return consume(cmd.Context(), a, &o)
 		}}, recordView{})
@@ -123,6 +130,7 @@ With --isolation-level read_committed, aborted records are skipped, and the end 
 	f.BoolVar(&fromBeginning, "from-beginning", false, "Same as -O beginning, the default")
 	f.Int64VarP(&o.count, "count", "n", 0, "Stop after this many records. Alias: --max-messages")
 	f.BoolVarP(&o.toEnd, "exit", "e", false, "Stop at the current end of the topic")
+	f.StringVar(&o.until, "until", "", "Stop before this offset or @TIME")
 	f.StringVarP(&o.format, "format", "f", "", "How to print a record")
 	f.Int32SliceVarP(&o.partitions, "partition", "p", nil, "Read these partitions only")
 	f.StringVarP(&o.group, "group", "g", "", "Read as a member of this consumer group")
@@ -131,13 +139,47 @@ With --isolation-level read_committed, aborted records are skipped, and the end 
 	f.BoolVar(&o.share.peek, "peek", false, "With --share-group: print the unfinished records without taking them, and stop")
 	f.StringVar(&o.rack, "rack", "", "Fetch from replicas in this rack, if the nodes set replication.replica_selector to rack")
 	f.BoolVar(&o.decode, "decode", false, "Print Avro, Protobuf and JSON Schema records as JSON, using the schema registry")
+	f.StringVar(&o.logicalTypes, "logical-types", LogicalTypesRaw, "Form of Avro's decimals, dates, times and UUIDs: raw or readable")
 	o.registry.Register(f)
 	f.StringVar(&isolation, "isolation-level", "read_uncommitted", "read_committed hides records of open and aborted transactions")
 	return cmd
 }
 
+// check validates the flags for decoding, and --until.
+func (o *consumeOptions) check(flags *pflag.FlagSet) error {
+	o.hasOffset = flags.Changed("offset") || flags.Changed("from-beginning")
+	switch {
+	case flags.Changed("registry") && !o.decode:
+		return cli.Usage("--registry needs --decode")
+	case flags.Changed("logical-types") && !o.decode:
+		return cli.Usage("--logical-types needs --decode")
+	case flags.Changed("until") && o.until == "":
+		return cli.Usage("--until is empty")
+	case o.until != "" && (o.group != "" || o.share.group != ""):
+		return cli.Usage("--until cannot be combined with -g or --share-group")
+	}
+	return checkLogicalTypes(flags, o.logicalTypes)
+}
+
+// positions parses -O and --until. Without that flag, until is the end.
+func (o *consumeOptions) positions(a *cli.App) (from, until cli.StartAt, err error) {
+	now := time.Now()
+	if from, err = cli.ParseStart("-O", o.offset, now); err != nil {
+		return from, until, err
+	}
+	if until, err = cli.ParseStart("--until", cmp.Or(o.until, "end"), now); err != nil {
+		return from, until, err
+	}
+	if o.until != "" && from.Kind == until.Kind && until.Delta <= from.Delta {
+		return from, until, cli.Usage(fmt.Sprintf("--until %s is not after -O %s", o.until, o.offset))
+	}
+	warnOfTime(a, "-O", o.offset, from, now)
+	warnOfTime(a, "--until", o.until, until, now)
+	return from, until, nil
+}
+
 func consume(ctx context.Context, a *cli.App, o *consumeOptions) error {
-	from, err := cli.ParseStart("-O", o.offset, time.Now())
+	from, until, err := o.positions(a)
 	if err != nil {
 		return err
 	}
@@ -149,11 +191,12 @@ func consume(ctx context.Context, a *cli.App, o *consumeOptions) error {
 	}
 	write, err := recordWriter(a, o.format)
 	if err == nil && o.decode {
-		write, err = decodingWriter(ctx, a, &o.registry, write)
+		write, err = decodingWriter(ctx, a, o, write)
 	}
 	if err != nil {
 		return err
 	}
+	warnOfFormat(a, o.format)
 	c, err := a.Connect(ctx)
 	if err != nil {
 		return err
@@ -174,20 +217,26 @@ func consume(ctx context.Context, a *cli.App, o *consumeOptions) error {
 	if err != nil {
 		return err
 	}
+	warnOfOffset(a, "-O", from, at)
 	if o.share.peek {
 		return peekShared(ctx, a, c, o, at, write)
 	}
 	var ends map[int32]int64
-	if o.toEnd {
-		if ends, err = forEnd.AllOffsets(ctx, o.topic, partitions, client.End); err != nil {
-			return err
-		}
+	switch {
+	case o.until != "":
+		ends, err = cli.StartOffsets(ctx, forEnd, o.topic, partitions, until)
+	case o.toEnd:
+		ends, err = forEnd.AllOffsets(ctx, o.topic, partitions, client.End)
 	}
+	if err != nil {
+		return err
+	}
+	warnOfOffset(a, "--until", until, ends)
 	if o.share.group != "" {
 		return consumeShared(ctx, a, c, o, at, ends, write)
 	}
 	if o.group != "" {
-		if err := commitInitialOffsets(ctx, c, o, at); err != nil {
+		if err := commitInitialOffsets(ctx, a, c, o, at); err != nil {
 			return err
 		}
 		return consumeAsMember(ctx, a, o, from, write, func() (bool, error) {

@@ -103,10 +103,14 @@ func printAndCommit(ctx context.Context, r *client.Client, fetches kgo.Fetches, 
 
 // commitInitialOffsets commits the offsets in at for partitions without a committed offset, unless the group has members. This makes the
 // lag known, and preserves the start position if the command exits before it has read from every partition.
-func commitInitialOffsets(ctx context.Context, c *client.Client, o *consumeOptions, at map[int32]int64) error {
+func commitInitialOffsets(ctx context.Context, a *cli.App, c *client.Client, o *consumeOptions, at map[int32]int64) error {
 	committed, err := committedIn(ctx, c, o)
 	if err != nil {
 		return err
+	}
+	if o.hasOffset && len(committed) > 0 {
+		a.Note("warning: %s continues at its committed offsets in %s, whatever -O says; cordwood group reset moves them",
+			o.group, cli.Count(len(committed), "partition"))
 	}
 	begin := map[client.TopicPartition]int64{}
 	for p, offset := range at {

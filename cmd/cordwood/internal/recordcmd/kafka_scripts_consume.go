@@ -69,7 +69,7 @@ func (s *scriptRun) prepareTopics(ctx context.Context, consumer *kafkascript.Con
 		if err != nil {
 			return err
 		}
-		if err := commitInitialOffsets(ctx, c, &consumeOptions{topic: topic, group: consumer.Group}, at); err != nil {
+		if err := commitInitialOffsets(ctx, s.App, c, &consumeOptions{topic: topic, group: consumer.Group}, at); err != nil {
 			return err
 		}
 	}

@@ -43,11 +43,14 @@ type ProduceOptions struct {
 	separator    string // between key and value; empty: lines have no key
 	repartition  bool
 	expectOffset int64
+	file         string
+	schemas      schemaOptions
 
 	conditional bool            // --expect-offset was given
 	hasMarker   bool            // --null-marker was given, possibly empty
 	leaders     *client.Leaders // of the topic, once it has been looked up
 	batchBytes  atomic.Int32    // the topic's max.message.bytes; 0 unless it has been looked up
+	refusals    *refusals       // once connected
 	perSecond   float64
 	AcksCount   int16 // 0, 1, -1 (all) or a count of 2 and more
 	header      []kgo.RecordHeader
@@ -100,6 +103,9 @@ func NewProduceCommand(a *cli.App) *cobra.Command {
 			"With -K each line is a key, the separator and a value. With --input json each line is an object as consume -o json prints:\n" +
 			"\"value\", and optionally \"key\", \"headers\", \"timestamp\", \"partition\" and their encodings. The records get new offsets,\n" +
 			"and retention counts from their timestamps. Both formats skip blank lines and stop at the first malformed one.\n\n" +
+			"With --schema the values are JSON, as consume --decode prints them, and are written in Confluent's wire format. Blank lines are\n" +
+			"skipped, and the first invalid value stops the run. Give both commands the same --logical-types. An Avro union's value may be\n" +
+			"wrapped as in {\"long\": 5}, and must be if it fits several branches.\n\n" +
 			"--acks N with N of 2 or more waits for N replicas. If N reaches both a majority and min.insync.replicas, it also waits for\n" +
 			"the commit, because under the isr rule a replica that lacks an uncommitted record may be elected. So with three replicas\n" +
 			"and the defaults, --acks 2 waits exactly as all does. To leave a slow replica behind safely, give the topic the quorum rule.\n\n" +
@@ -111,6 +117,8 @@ func NewProduceCommand(a *cli.App) *cobra.Command {
 		Example: "  cordwood produce orders --count 2000 --rate 200/s --acks all --tag run1 --acked run1.acked\n" +
 			"  echo hello | cordwood produce orders -k greeting\n  cordwood produce orders -k greeting --tombstone\n" +
 			"  echo alice:42 | cordwood produce orders -K :\n  echo locked | cordwood produce ledger --expect-offset 42\n" +
+			"  cordwood produce images -k logo --file logo.png\n" +
+			"  echo '{\"price\": \"9.30\"}' | cordwood produce orders --schema orders-value --logical-types readable\n" +
 			"  cordwood consume orders -e -o json | cordwood produce orders-copy --input json",
 		ValidArgsFunction: a.CompleteTopics,
 		RunE: func(cmd *cobra.Command, args []string) error {
@@ -118,6 +126,7 @@ func NewProduceCommand(a *cli.App) *cobra.Command {
 			if err := o.check(cmd); err != nil {
 				return err
 			}
+			o.warnOfFlags(a, cmd)
 			return produce(cmd.Context(), a, &o)
 		}}, &ProduceView{})
 	f := cmd.Flags()
@@ -130,6 +139,8 @@ func NewProduceCommand(a *cli.App) *cobra.Command {
 	f.StringVarP(&o.key, "key", "k", "", "Key; {n} stands for the record's number")
 	f.StringVarP(&o.separator, "key-separator", "K", "", `Split each line into key and value at the first such text; \t is a tab`)
 	f.StringVar(&o.input, "input", InputLines, "Format of standard input: lines, or json as consume -o json prints")
+	f.StringVar(&o.file, "file", "", "Write all of this file as the value of one record; - is standard input")
+	o.schemas.register(f)
 	f.BoolVar(&o.repartition, "repartition", false, "With --input json: choose partitions by key instead of keeping them")
 	f.BoolVar(&o.create, "create", false, "Create the topic with the cluster's defaults if it does not exist")
 	f.BoolVar(&o.tombstone, "tombstone", false, "Write one record, or --count records, with a null value; standard input is not read")
@@ -189,6 +200,9 @@ func (o *ProduceOptions) check(cmd *cobra.Command) error {
 	if err := o.checkInput(cmd); err != nil {
 		return err
 	}
+	if err := o.checkSchemas(cmd); err != nil {
+		return err
+	}
 	headers, err := cli.KeyValues("-H", o.headers)
 	if err != nil {
 		return err
@@ -234,6 +248,9 @@ type Sink interface {
 
 // produce sends all records and prints the summary.
 func produce(ctx context.Context, a *cli.App, o *ProduceOptions) error {
+	if err := o.schemas.load(ctx, a); err != nil {
+		return err
+	}
 	acked, err := openAcked(o.ackedFile)
 	if err != nil {
 		return err
@@ -247,10 +264,11 @@ func produce(ctx context.Context, a *cli.App, o *ProduceOptions) error {
 	run, cancel := context.WithCancelCause(ctx)
 	defer cancel(nil)
 	if o.conditional {
-		s = &conditionalSink{Sink: s, next: o.expectOffset, abort: cancel}
+		s = &conditionalSink{Sink: s, next: o.expectOffset, abort: cancel, refusals: o.refusals}
 	}
 	t := newTally(o, acked, cancel)
 	watch.Go(func() { t.watch(run) })
+	watch.Go(func() { o.refusals.watchLeaders(run, t.stalledFor) })
 	stopProgress := func() {}
 	if typed := o.count == 0 && cli.Terminal(a.In); !typed { // it would write over what is typed
 		stopProgress = a.PollProgress(ctx, produceLineInterval, t.progress)
@@ -270,17 +288,16 @@ func produce(ctx context.Context, a *cli.App, o *ProduceOptions) error {
 	if o.ackedFile != "" && o.AcksCount != 0 && sendErr == nil {
 		a.Note("acknowledged ids are in %s   (use: cordwood verify %s %s)", o.ackedFile, o.Topic, o.ackedFile)
 	}
-	switch {
-	case ctx.Err() != nil:
-		return ctx.Err()
-	case sendErr != nil:
-		return a.Explain(ctx, sendErr)
-	case finishErr != nil:
-		return a.Explain(ctx, finishErr)
-	case firstErr != nil && v.Acknowledged > 0:
-		return cli.NewFailure(cli.ExitPartial, "%d of %s failed, the first with: %w", v.Failed, cli.Count(int(v.Sent), "record"), firstErr)
+	if o.count > 0 && hasWaitingInput(a.In) { // only now, so that the writer of a pipe has had time
+		a.Note("warning: standard input was not read, because --count and --tombstone generate records; head -n limits the input")
 	}
-	return a.Explain(ctx, firstErr)
+	if ctx.Err() != nil {
+		return ctx.Err()
+	}
+	if firstErr != nil && v.Acknowledged > 0 {
+		firstErr = cli.NewFailure(cli.ExitPartial, "%d of %s failed, the first with: %w", v.Failed, cli.Count(int(v.Sent), "record"), firstErr)
+	}
+	return o.refusals.explain(a.Explain(ctx, cmp.Or(sendErr, finishErr, firstErr)))
 }
 
 // sendAll generates records, or reads them from standard input.
@@ -319,7 +336,7 @@ func (o *ProduceOptions) generator() func(int64) (*kgo.Record, error) {
 	return func(n int64) (*kgo.Record, error) {
 		id := o.id(n)
 		if o.tombstone {
-			return o.record(n, id, nil), nil
+			return o.encoded(o.record(n, id, nil))
 		}
 		value := make([]byte, 0, max(o.size, len(id)))
 		value = append(value, id...)
@@ -329,8 +346,16 @@ func (o *ProduceOptions) generator() func(int64) (*kgo.Record, error) {
 		for len(value) < o.size {
 			value = append(value, '.')
 		}
-		return o.record(n, id, value), nil
+		return o.encoded(o.record(n, id, value))
 	}
+}
+
+// encoded applies --key-schema to a generated record.
+func (o *ProduceOptions) encoded(r *kgo.Record) (*kgo.Record, error) {
+	if err := o.schemas.encode(r); err != nil {
+		return nil, cli.Usage(err.Error())
+	}
+	return r, nil
 }
 
 // record adds key and headers to a value. id is "" for records without one.

@@ -80,9 +80,10 @@ func (o *ProduceOptions) probeCondition(ctx context.Context, c *client.Client) e
 // after its predecessor has lost to another writer. The first failure ends the run.
 type conditionalSink struct {
 	Sink
-	next    int64 // the expected offset
-	written int
-	abort   context.CancelCauseFunc
+	next     int64 // the expected offset
+	written  int
+	abort    context.CancelCauseFunc
+	refusals *refusals
 }
 
 // Send returns once the record has its outcome, or ctx ends.
@@ -98,7 +99,7 @@ func (s *conditionalSink) Send(ctx context.Context, r *kgo.Record, done func(*kg
 	case <-ctx.Done():
 	case err := <-outcome:
 		if err != nil {
-			s.abort(s.explain(r, err))
+			s.abort(s.explain(r, s.refusals.withMessage(r.Partition, err)))
 			return
 		}
 		s.next = r.Offset + 1

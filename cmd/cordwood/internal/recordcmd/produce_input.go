@@ -27,7 +27,7 @@ const (
 	InputJSON  = "json"
 )
 
-// checkInput validates --input and -K.
+// checkInput validates --input, -K and --file.
 func (o *ProduceOptions) checkInput(cmd *cobra.Command) error {
 	given := cmd.Flags().Changed
 	o.separator = strings.ReplaceAll(o.separator, `\t`, "\t")
@@ -38,6 +38,10 @@ func (o *ProduceOptions) checkInput(cmd *cobra.Command) error {
 		return cli.Usage(fmt.Sprintf("--input %s: write lines or json", o.input))
 	case o.repartition && (o.input != InputJSON || o.Partition >= 0):
 		return cli.Usage("--repartition needs --input json, and excludes -p")
+	case given("file") && o.file == "":
+		return cli.Usage("--file is empty")
+	case given("file"):
+		format, excluded = "--file", []string{"input", "key-separator", "count", "size", "tombstone", "null-marker"}
 	case o.input == InputJSON:
 		format, excluded = "--input json", []string{"key-separator", "key", "count", "size", "tombstone", "null-marker", "tag", "acked"}
 	case given("key-separator") && o.separator == "":
@@ -58,7 +62,7 @@ func inputReader(ctx context.Context, a *cli.App, o *ProduceOptions) func(int64)
 	go func() { // ends with standard input, with ctx, or with the process while it waits for input
 		defer close(records)
 		var n int64
-		check := inputCheck{a: a, lines: o.input != InputJSON}
+		check := newInputCheck(a, o)
 		send := func(r *kgo.Record) {
 			check.inspect(n+1, r)
 			select {
@@ -68,10 +72,17 @@ func inputReader(ctx context.Context, a *cli.App, o *ProduceOptions) func(int64)
 			n++
 		}
 		switch {
+		case o.file != "":
+			var r *kgo.Record
+			if r, readErr = o.fileRecord(a.In); readErr == nil {
+				send(r)
+			}
 		case o.input == InputJSON:
 			readErr = readRecords(ctx, a.In, o.jsonParser(), send)
 		case o.separator != "":
 			readErr = readRecords(ctx, a.In, func(line []byte) (*kgo.Record, error) { return o.keyedRecord(n, line) }, send)
+		case o.schemas.used():
+			readErr = readRecords(ctx, a.In, func(line []byte) (*kgo.Record, error) { return o.encodedRecord(n, line) }, send)
 		default:
 			readErr = o.readValues(ctx, a.In, func(value []byte) {
 				if n == 0 && isUTF16(value) {
@@ -87,6 +98,8 @@ func inputReader(ctx context.Context, a *cli.App, o *ProduceOptions) func(int64)
 			switch {
 			case ok:
 				return r, nil
+			case readErr != nil && o.file != "":
+				return nil, readErr
 			case readErr != nil:
 				return nil, fmt.Errorf("standard input: %w", readErr)
 			}
@@ -141,15 +154,23 @@ func (o *ProduceOptions) keyedRecord(n int64, line []byte) (*kgo.Record, error) 
 	if !found {
 		return nil, fmt.Errorf("it has no key separator %q", o.separator)
 	}
-	field := func(b []byte) []byte {
-		if o.hasMarker && string(b) == o.nullMarker {
-			return nil
-		}
-		return append([]byte{}, b...)
+	r := o.record(n, o.id(n), o.field(value))
+	r.Key = o.field(key)
+	return r, o.schemas.encode(r)
+}
+
+// encodedRecord takes a whole line as the value.
+func (o *ProduceOptions) encodedRecord(n int64, line []byte) (*kgo.Record, error) {
+	r := o.record(n, o.id(n), o.field(line))
+	return r, o.schemas.encode(r)
+}
+
+// field returns a copy of a key or value, or nil for --null-marker.
+func (o *ProduceOptions) field(b []byte) []byte {
+	if o.hasMarker && string(b) == o.nullMarker {
+		return nil
 	}
-	r := o.record(n, o.id(n), field(value))
-	r.Key = field(key)
-	return r, nil
+	return append([]byte{}, b...)
 }
 
 // jsonParser returns a function that decodes a line, and gives the record a partition of the topic.
@@ -162,6 +183,9 @@ func (o *ProduceOptions) jsonParser() func(line []byte) (*kgo.Record, error) {
 			return nil, err
 		}
 		r.Topic, r.Headers = o.Topic, append(r.Headers, o.header...)
+		if err := o.schemas.encode(r); err != nil { // first, because the encoded key decides the partition
+			return nil, err
+		}
 		switch {
 		case o.Partition >= 0:
 			r.Partition = o.Partition

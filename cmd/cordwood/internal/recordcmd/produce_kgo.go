@@ -29,7 +29,8 @@ const (
 
 // openSink connects, checks that the topic exists and returns the sink for --acks.
 func openSink(ctx context.Context, a *cli.App, o *ProduceOptions) (Sink, error) {
-	c, err := a.Connect(ctx, o.ProducerOptions()...)
+	o.refusals = newRefusals(a, o)
+	c, err := a.ConnectProducer(ctx, o.refusals.observe, o.ProducerOptions()...)
 	if err != nil {
 		return nil, err
 	}
@@ -50,14 +51,14 @@ func openSink(ctx context.Context, a *cli.App, o *ProduceOptions) (Sink, error) 
 		c.Close()
 		return nil, err
 	}
-	o.leaders = leaders
+	o.leaders, o.refusals.client = leaders, c
 	if o.AcksCount >= 2 {
 		return newCountSink(c, o, leaders), nil
 	}
 	if o.input == InputJSON || o.size > largeValueBytes {
 		o.lookUpBatchLimit(lookupCtx, c)
 	}
-	large := cli.LargeProducer{App: a, Options: o.ProducerOptions()}
+	large := cli.LargeProducer{App: a, Options: o.ProducerOptions(), OnProduced: o.refusals.observe}
 	return &anySizeSink{KgoSink: KgoSink{Client: c}, batchBytes: int(o.batchLimit()), large: large}, nil
 }
 

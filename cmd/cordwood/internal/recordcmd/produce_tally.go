@@ -59,6 +59,16 @@ func (t *tally) watch(ctx context.Context) {
 	}
 }
 
+// stalledFor returns how long pending records have seen no acknowledgement.
+func (t *tally) stalledFor() time.Duration {
+	t.mu.Lock()
+	defer t.mu.Unlock()
+	if t.sent == t.ok+t.failed {
+		return 0
+	}
+	return time.Since(t.lastProgress)
+}
+
 // abortIfStalled aborts the run after --delivery-timeout without progress. The caller holds mu.
 func (t *tally) abortIfStalled(err error) {
 	if t.sent > t.ok+t.failed && time.Since(t.lastProgress) >= t.opt.Delivery {
@@ -77,6 +87,7 @@ func (t *tally) done(r *kgo.Record, err error) {
 	t.mu.Lock()
 	defer t.mu.Unlock()
 	if err != nil {
+		err = t.opt.refusals.withMessage(r.Partition, err)
 		t.abortIfStalled(err)
 		t.failed++
 		if t.firstErr == nil {
