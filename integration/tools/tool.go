@@ -29,7 +29,7 @@ type tool struct {
 }
 
 // tools are all rows of the table.
-var tools = []tool{connect, mirror, streams, flink, spark, spring, quix, faust, apicurio,
+var tools = []tool{connect, mirror, streams, flink, spark, spring, quix, faust, apicurio, deserializers,
 	confluentRegistry, karapace, exporter, kminion, redpandaConsole, kafbat,
 	connect.withEOS(), streams.withEOS(), flink.withEOS(), spring.withEOS(), quix.withEOS()}
 
