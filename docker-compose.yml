@@ -1,6 +1,5 @@
 # Three nodes. Clients in containers use n1:9092, clients on the host localhost:19092, 29092 and 31092.
 # `make up` builds the image from a ready binary; `docker compose up --build` compiles it, without Go on the host.
-version: "3.7"
 
 services:
   n1:

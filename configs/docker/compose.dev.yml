@@ -1,6 +1,5 @@
 # Enables dev_mode on the nodes of docker-compose.yml (make up DEV=1), which `cordwood bench commit --slow-node` needs.
 # dev_mode also permits changes through the console without authentication. Use it only on your own machine.
-version: "3.7"
 
 services:
   n1: { environment: { CORDWOOD_DEV_MODE: "true" } }

@@ -1,6 +1,5 @@
 # Adds Prometheus (http://localhost:9090) and Grafana (http://localhost:3000) to docker-compose.yml: make up MONITORING=1.
 # Neither requires a login, so their ports are published on loopback only. Paths are relative to docker-compose.yml.
-version: "3.7"
 
 services:
   prometheus:

@@ -1,5 +1,4 @@
 # Adds a fourth node to the running cluster of docker-compose.yml; see docs/start/compose.md. Paths are relative to docker-compose.yml.
-version: "3.7"
 
 services:
   n4:

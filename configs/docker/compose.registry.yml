@@ -1,6 +1,5 @@
 # Enables the schema registry on the nodes of docker-compose.yml (make up REGISTRY=1). Clients in containers use http://n1:8081, clients
 # on the host http://localhost:18081, 28081 and 31081.
-version: "3.7"
 
 services:
   n1: { environment: { CORDWOOD_REGISTRY_BIND: "0.0.0.0:8081" }, ports: ["127.0.0.1:18081:8081"] }

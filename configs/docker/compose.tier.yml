@@ -1,5 +1,4 @@
 # Gives the nodes of docker-compose.yml a shared volume as their object store (make up TIER=1); see docs/operate/tiered-storage.md.
-version: "3.7"
 
 services:
   n1: { environment: { CORDWOOD_TIER_URL: /var/lib/cordwood.tier } }
