@@ -7,14 +7,13 @@ import (
 	"time"
 )
 
-// Reasons to balance a cluster. They are warnings.
+// Reasons that concern placement. They are warnings.
 const (
 	LeaderSkew = "leader-skew" // one node leads many more partitions than another
 	DiskSkew   = "disk-skew"   // one node stores many more bytes than another, for the size of its disk
-)
 
-// UnknownLeaderRack is the warning that leader.racks lists a rack that no node has.
-const UnknownLeaderRack = "unknown-leader-rack"
+	UnknownLeaderRack = "unknown-leader-rack" // leader.racks lists a rack that no node has
+)
 
 // A difference between two nodes is skew if it exceeds both a share of the average and an absolute minimum.
 const (
