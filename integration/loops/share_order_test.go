@@ -8,6 +8,7 @@ import (
 	"strconv"
 	"strings"
 	"sync"
+	"sync/atomic"
 	"testing"
 	"time"
 
@@ -156,4 +157,27 @@ func TestShareGroupReadsKeysFromTheObjectStore(t *testing.T) {
 	other.take("none")
 	w.acknowledge(kgo.AckAccept, first...)
 	w.take("a2")
+}
+
+func TestShareGroupSaysWhyItStopsAtADamagedRecord(t *testing.T) {
+	e2e.OptIn(t, "share-groups")
+	c := e2e.Start(t, 1, harness.Options{})
+	c.CLIf("group set workers " + inKeyOrder).RequireExit(0)
+	l := newLedger(t, c, "jobs", "recovery.policy=manual").write(300).aged()
+	damaged := l.flip(100, c.Node(1))
+	worker, ctx := c.ManualClient(kgo.ShareGroup("workers"), kgo.ConsumeTopics("jobs")), e2e.Context(t, e2e.LongWait)
+	var delivered atomic.Int64
+	var polling sync.WaitGroup
+	t.Cleanup(polling.Wait)
+	polling.Go(func() {
+		for ctx.Err() == nil {
+			delivered.Add(int64(worker.PollFetches(ctx).NumRecords()))
+		}
+	})
+	e2e.AwaitEqual(t, damaged.From, delivered.Load)
+	e2e.AwaitEqual(t, damaged.From, func() int64 { return describeQueue(c.Endpoint, "workers").Partitions[0].Committed })
+	want := fmt.Sprintf("workers is stalled in jobs/0: the key of offset %d cannot be read", damaged.From)
+	e2e.AwaitValue(t, e2e.LongWait, want, func() string { return whyQueue(c.Endpoint, "workers").Answer },
+		func(answer string) bool { return strings.HasPrefix(answer, want) })
+	require.Equal(t, damaged.From, delivered.Load())
 }

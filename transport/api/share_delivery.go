@@ -39,6 +39,9 @@ func (s shareDeliveries) report(query *partition.ListOffsetsQuery, resp *kmsg.Li
 	var body []byte
 	if d := s[query.ID]; d != nil {
 		body, query.ReadTo = d.Encode(), []int64{d.StartOffset}
+		if d.Order != nil && d.Order.Error != "" {
+			query.ReadTo = nil // measuring would read the same record, and its error would hide the explanation
+		}
 	}
 	resp.UnknownTags.Set(dialect.TagShareDelivery, body)
 }
