@@ -78,7 +78,7 @@ func TestDocsNameOnlyWhatExists(t *testing.T) {
 	}
 }
 
-// TestGuaranteesStayShort keeps the page readable in one sitting. Protocol detail belongs in docs/reference.
+// TestGuaranteesStayShort keeps the page readable in one sitting. Protocol detail belongs in docs/develop/specification.
 func TestGuaranteesStayShort(t *testing.T) {
 	const maxWords = 2500
 	text, err := os.ReadFile("../docs/guarantees.md")

@@ -46,7 +46,8 @@
 // A reported first lost offset is not too high for any log that takes part. A quarantine reports where the logs part. An unsafe election
 // with a forked log reports no more than both histories are known to share (metadata.ElectionFork).
 //
-// The argument needs the rollback to be detected, and the lost side to return. docs/reference/recovery.md lists what escapes it.
+// The argument needs the rollback to be detected, and the lost side to return.
+// docs/develop/specification/recovery.md lists what escapes it.
 //
 // # Kept directories
 //

@@ -185,7 +185,7 @@ func (w *World) startAll() {
 }
 
 // missesDispute reports whether a node has yet to learn that a log of another history was elected. Until then it would repair damage with
-// the winner's records, a limit that docs/reference/recovery.md states.
+// the winner's records, a limit that docs/develop/specification/recovery.md states.
 func (n *node) missesDispute() bool {
 	disputed := n.w.partitionState().Disputed
 	return disputed != nil && n.replica().Log().AppliedLoss() < disputed.Before
