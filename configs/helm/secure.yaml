@@ -1,4 +1,4 @@
-# Values for a cluster with TLS on every port, SASL and ACLs. docs/operate/kubernetes.md shows how to create the Secrets.
+# Values for a cluster with TLS on every port, SASL and ACLs. cordwood/README.md shows how to create the Secrets.
 cluster:
   secretName: cordwood-cluster
   tls: { secretName: cordwood-tls }

@@ -16,10 +16,11 @@ import (
 	"cordwood/integration/internal/e2e"
 )
 
-// pageBlocks returns the code blocks of docs/operate/kubernetes.md in one language, by the heading above them.
+// pageBlocks returns the code blocks of docs/operate/kubernetes.md and the chart's README in one language, by the heading above them.
 func pageBlocks(t *testing.T, language string) map[string][]string {
 	blocks, heading := map[string][]string{}, ""
-	for i, part := range strings.Split(e2e.ReadFile(t, repository+"/docs/operate/kubernetes.md"), "```") {
+	pages := e2e.ReadFile(t, repository+"/docs/operate/kubernetes.md") + e2e.ReadFile(t, repository+"/configs/helm/cordwood/README.md")
+	for i, part := range strings.Split(pages, "```") {
 		if isCode := i%2 == 1; isCode {
 			if code, found := strings.CutPrefix(part, language+"\n"); found {
 				blocks[heading] = append(blocks[heading], code)

@@ -1,4 +1,4 @@
-# Values of the Cordwood chart, with their defaults. The guide is docs/operate/kubernetes.md.
+# Values of the Cordwood chart, with their defaults. The guides are docs/operate/kubernetes.md and README.md.
 
 # Number of nodes. A pod's ordinal is its node id. Decommission the highest ids before you lower it.
 replicas: 3
