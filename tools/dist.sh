@@ -20,7 +20,7 @@ for target in $platforms; do
   cp LICENSE THIRD_PARTY ./*.md configs/cordwood.yaml "dist/$name/"
   # The manual, and every file that it links to.
   tar -c --exclude='*.go' docs configs/cordwood.yaml configs/cordwood.service configs/helm configs/monitoring transport/console/openapi.json \
-    configs/apply.yaml configs/apply.schema.json integration/README.md |
+    configs/apply.yaml configs/apply.schema.json integration/README.md configs/docker/kafka/*.md |
     tar -x -C "dist/$name"
   tar -C dist --sort=name --mtime=@0 --owner=0 --group=0 --numeric-owner --mode=a+rX,u+w -c "$name" | gzip -n -9 >"dist/$name.tar.gz"
   rm -rf "dist/$name"

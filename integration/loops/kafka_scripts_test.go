@@ -121,7 +121,7 @@ func newScriptSide(t *testing.T, program func(name string) []string) *scriptSide
 var (
 	// nodeSpecific is what differs between two nodes.
 	nodeSpecific = regexp.MustCompile(`(TopicId: |Cluster ID: )[\w-]{22}|(CreateTime:|127\.0\.0\.1:)\d+`)
-	// omittedLines are those that docs/reference/kafka-scripts.md lists as left out: warnings, and APIs that the node does not have.
+	// omittedLines are those that configs/docker/kafka/scripts.md lists as left out: warnings, and APIs that the node lacks.
 	omittedLines = regexp.MustCompile(`(?m)^(WARNING: Due to|Warning: --|Option --\S+ is deprecated).*\n|,\n\t\w+\(\d+\): UNSUPPORTED`)
 	// configList is in the order of a Java hash map.
 	configList = regexp.MustCompile(`\tConfigs: .*`)

@@ -33,7 +33,7 @@ func TestImageLinksEveryName(t *testing.T) {
 }
 
 func TestPageNamesEveryScriptAndFlag(t *testing.T) {
-	page, err := os.ReadFile("../../../../docs/reference/kafka-scripts.md")
+	page, err := os.ReadFile("../../../../configs/docker/kafka/scripts.md")
 	require.NoError(t, err)
 	for _, name := range Names() {
 		assert.Contains(t, string(page), "`"+name)
