@@ -548,7 +548,7 @@ frozen-disks: build ## freeze or stall a leader's disk, also with fsfreeze, and 
 .PHONY: readme
 readme: image ## renew the README's picture, and the output in the README and the guides
 	bin/cordwood demo --svg docs/img/film.svg
-	$(LOOP) -run 'TestTour|TestComposeGuides' -update
+	$(LOOP) -run 'TestDemoPrompt|TestEverydayWork|TestComposeGuides' -update
 
 .PHONY: reference
 reference: build ## write docs/reference from what the binary knows about itself
@@ -629,7 +629,7 @@ false-fencing: build
 	$(LOOP) -run 'TestLeaderFenced|TestKillsDuring'
 diagnostics: ROUNDS = 1
 diagnostics: build
-	$(LOOP) -run 'TestHealthNames|TestLostMajority|TestNodeWithVolume|TestDamagedSmallFiles|TestTour'
+	$(LOOP) -run 'TestHealthNames|TestLostMajority|TestNodeWithVolume|TestDamagedSmallFiles|TestDemoPrompt'
 lost-majority: build
 	$(LOOP) -run TestLostMajority
 

@@ -1,4 +1,4 @@
-# Node 1 of three on one machine, for the tour in the README. Its data is in ./data/n1.
+# Node 1 of three on one machine. Its data is in ./data/n1.
 node:
   id: 1
   data_dir: data/n1

@@ -1,4 +1,4 @@
-# Node 2 of three on one machine, for the tour in the README. Its data is in ./data/n2.
+# Node 2 of three on one machine. Its data is in ./data/n2.
 node:
   id: 2
   data_dir: data/n2

@@ -1,4 +1,4 @@
-# Node 3 of three on one machine, for the tour in the README. Its data is in ./data/n3. Its ports are below 32768, because
+# Node 3 of three on one machine. Its data is in ./data/n3. Its ports are below 32768, because
 # Linux uses the ports above for outgoing connections.
 node:
   id: 3

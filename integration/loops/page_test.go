@@ -17,6 +17,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/integration/harness"
 	"cordwood/integration/internal/e2e"
 	"cordwood/integration/internal/proc"
 )
@@ -179,8 +180,27 @@ func (k *interactiveProcess) request(line string) string {
 	return k.readUntilPrompt()
 }
 
-// TestTour follows docs/start/tour.md with a demo in one terminal and a shell in another.
-func TestTour(t *testing.T) {
+// TestEverydayWork runs the commands of docs/start/everyday.md. Each must succeed.
+func TestEverydayWork(t *testing.T) {
+	e2e.Parallel(t)
+	c := e2e.Start(t, 1, harness.Options{})
+	dir := t.TempDir()
+	prelude := fmt.Sprintf("cordwood() { %q -b %s \"$@\"; }\n", e2e.Binary(t), strings.Join(c.Seeds(), ","))
+	readPage(t, "../../docs/start/everyday.md").run(t, map[string]func(string) string{
+		blockShell: func(command string) string {
+			shell := exec.CommandContext(e2e.Context(t, time.Minute), "bash", "-o", "pipefail", "-c", prelude+command)
+			shell.Dir, shell.Env = dir, harness.Environment()
+			var stderr strings.Builder
+			shell.Stderr = &stderr
+			out, err := shell.Output()
+			require.NoError(t, err, "%s: %s%s", command, out, &stderr)
+			return string(out)
+		},
+	})
+}
+
+// TestDemoPrompt follows a session with a demo in one terminal and a shell in another.
+func TestDemoPrompt(t *testing.T) {
 	e2e.Exclusive(t, "the demo prefers fixed ports")
 	dir := t.TempDir()
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "bin"), 0o755))
@@ -197,7 +217,7 @@ func TestTour(t *testing.T) {
 	const prompt = "\x1e"
 	env := []string{"PATH=" + filepath.Join(dir, "bin") + ":" + os.Getenv("PATH"), "CORDWOOD_BROKERS=" + brokers, "NO_COLOR=1"}
 	shell := startInteractive(t, dir, env, prompt, "bash")
-	readPage(t, "../../docs/start/tour.md").run(t, map[string]func(string) string{
+	readPage(t, "testdata/demo-session.md").run(t, map[string]func(string) string{
 		blockShell: func(command string) string {
 			return shell.request("{ " + command + "\n}; printf '\\x1e'")
 		},
