@@ -53,7 +53,7 @@ var rules = []rule{
 		"handlers use logs and replicas only through the interfaces in deps.go"},
 	{"transport/api/apitest", "transport transport/api logstore/record fsm/metadata fsm/partition",
 		"tests of handlers run without logs and replicas"},
-	{diagnosis, "transport/dialect fsm/control fsm/metadata fsm/partition fsm/promise fsm/group",
+	{diagnosis, "transport/dialect fsm/control fsm/metadata fsm/partition fsm/promise fsm/group fsm/share",
 		"its verdicts follow from the values that it is given"},
 	{"transport/client", diagnosis + " transport/dialect logstore/record fsm/access fsm/metadata fsm/control fsm/promise fsm/group",
 		"it knows a cluster only by its answers"},

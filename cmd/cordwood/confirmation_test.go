@@ -132,7 +132,7 @@ func TestTheEnvironmentCannotRedirectADestructiveCommand(t *testing.T) {
 		"group delete idle -y", "group delete-offsets idle orders -y", "group reset idle --to end -y", "txn abort a -y", "node remove 3 -y",
 		"node decommission 3 -y", "user remove a -y", "acl remove --user a -y", "quota remove --user a", "mirror delete m",
 		"mirror resume m orders", "tier check --delete-unknown -y", "tier resume -y", "cluster config log.retention.ms=1h",
-		applying(t, "topics: {orders: {configs: {retention.ms: 1h}}}") + " --allow-destructive",
+		applying(t, "topics: {orders: {configs: {retention.ms: 1h}}}") + " --allow-destructive", "schema delete orders-value --permanent --yes",
 	}
 	standby.Handle(kmsg.IncrementalAlterConfigs, func(r kmsg.Request) kmsg.Response {
 		if !r.(*kmsg.IncrementalAlterConfigsRequest).ValidateOnly {

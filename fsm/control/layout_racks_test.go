@@ -71,4 +71,11 @@ func TestDecommissionAndResizeFollowLeaderRacks(t *testing.T) {
 	plan, err := l.preferring("c").Resize(2)
 	require.NoError(t, err)
 	require.Equal(t, []int32{3, 1}, plan.Moves[0].To)
+
+	l = emptyLayout("a", "b", "c")
+	l.add("t", mib, 1, 2, 3)
+	l.Nodes[1].Bytes += 100 * mib
+	plan, err = l.preferring("a", "b").Resize(2)
+	require.NoError(t, err)
+	require.Equal(t, []int32{1, 2}, plan.Moves[0].To)
 }

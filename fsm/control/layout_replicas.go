@@ -135,13 +135,14 @@ func (l *Layout) resize(replication int) (Placement, error) {
 	return pl.placement(), nil
 }
 
-// dropReplica removes a replica on a node that is not eligible, else the follower in the most used rack on the most loaded node.
+// dropReplica removes a replica on a node that is not eligible, else the follower in the most used rack, in the least preferred one, on
+// the most loaded node.
 func (pl *placer) dropReplica(p *part) {
 	i := slices.IndexFunc(p.on, func(h *host) bool { return !h.Eligible })
 	if i < 0 {
 		worst := slices.MaxFunc(p.on[1:], func(a, b *host) int {
-			return cmp.Or(cmp.Compare(pl.crowding(p, a, a), pl.crowding(p, b, b)), cmp.Compare(pl.pressure(p, a), pl.pressure(p, b)),
-				cmp.Compare(slices.Index(p.on, a), slices.Index(p.on, b)))
+			return cmp.Or(cmp.Compare(pl.crowding(p, a, a), pl.crowding(p, b, b)), p.compareRanks(a, b),
+				cmp.Compare(pl.pressure(p, a), pl.pressure(p, b)), cmp.Compare(slices.Index(p.on, a), slices.Index(p.on, b)))
 		})
 		i = slices.Index(p.on, worst)
 	}

@@ -7,6 +7,7 @@ import (
 	"errors"
 	"fmt"
 	"io"
+	"slices"
 )
 
 // A command in the raft log: one format byte, the kind and the version of the kind as big-endian uint16, then a JSON body
@@ -31,9 +32,9 @@ var commandKinds = map[Kind]struct {
 	KindFenceBrokers:       {1, MinLevel, func() Command { return new(FenceBrokers) }},
 	KindUnfenceBroker:      {1, MinLevel, func() Command { return new(UnfenceBroker) }},
 	KindUnregisterBroker:   {1, MinLevel, func() Command { return new(UnregisterBroker) }},
-	KindCreateTopics:       {4, MinLevel, func() Command { return new(CreateTopics) }},
+	KindCreateTopics:       {5, MinLevel, func() Command { return new(CreateTopics) }},
 	KindDeleteTopics:       {1, MinLevel, func() Command { return new(DeleteTopics) }},
-	KindCreatePartitions:   {2, MinLevel, func() Command { return new(CreatePartitions) }},
+	KindCreatePartitions:   {3, MinLevel, func() Command { return new(CreatePartitions) }},
 	KindAlterTopicConfigs:  {4, MinLevel, func() Command { return new(AlterTopicConfigs) }},
 	KindAlterPartitions:    {1, MinLevel, func() Command { return new(AlterPartitions) }},
 	KindElect:              {1, MinLevel, func() Command { return new(Elect) }},
@@ -83,8 +84,13 @@ var commandKinds = map[Kind]struct {
 
 // EncodeCommand writes a command for the raft log.
 func EncodeCommand(cmd Command) ([]byte, error) {
-	if _, ok := commandKinds[cmd.Kind()]; !ok {
+	kind, ok := commandKinds[cmd.Kind()]
+	if !ok {
 		return nil, fmt.Errorf("encode command of kind %d: no such kind", cmd.Kind())
+	}
+	version := writtenVersion(cmd)
+	if version > kind.version { // every node would stop at it, for good
+		return nil, fmt.Errorf("encode command of kind %d: this binary cannot read its version %d", cmd.Kind(), version)
 	}
 	body, err := json.Marshal(cmd)
 	if err != nil {
@@ -93,7 +99,7 @@ func EncodeCommand(cmd Command) ([]byte, error) {
 	out := make([]byte, 0, commandHeader+len(body))
 	out = append(out, commandFormat)
 	out = binary.BigEndian.AppendUint16(out, uint16(cmd.Kind()))
-	out = binary.BigEndian.AppendUint16(out, writtenVersion(cmd))
+	out = binary.BigEndian.AppendUint16(out, version)
 	return append(out, body...), nil
 }
 
@@ -105,14 +111,25 @@ func writtenVersion(cmd Command) uint16 {
 		return levelVersion(c.Level)
 	case *SetLevel:
 		return levelVersion(c.Level)
+	case *CreateTopics:
+		if slices.ContainsFunc(c.Topics, func(t NewTopic) bool { return t.OrderByRacks }) {
+			return 5
+		}
 	}
 	switch cmd.Kind() {
-	case KindCreateTopics, KindAlterTopicConfigs, KindCreatePartitions:
+	case KindCreatePartitions:
+		if NeedsLevel(cmd) >= LeaderRacksLevel {
+			return 3
+		}
+		if NeedsLevel(cmd) >= ImportLevel {
+			return 2
+		}
+	case KindCreateTopics, KindAlterTopicConfigs:
 		level := NeedsLevel(cmd)
 		if level >= AcksLevel {
 			return 4
 		}
-		if cmd.Kind() != KindCreatePartitions && level >= ImportLevel {
+		if level >= ImportLevel {
 			return 3
 		}
 		if level >= QuorumLevel {

@@ -234,6 +234,15 @@ func samples(level int32) []Command {
 		}, operationSamples()...)
 	case ImportLevel:
 		return append(importSamples(), mirrorSamples()...)
+	case LeaderRacksLevel:
+		racks := map[string]string{SettingLeaderRacks: "a,b"}
+		return []Command{
+			&CreateTopics{Topics: []NewTopic{{ID: record.TopicID{1}, Name: "t", Assignment: [][]int32{{1}}, OrderByRacks: true}}},
+			&CreatePartitions{Topics: []MorePartitions{{Topic: record.TopicID{1}, First: 1, Assignment: [][]int32{{1}}, OrderByRacks: true}}},
+			&AlterTopicConfigs{Topics: []TopicConfigChange{{Topic: record.TopicID{1}, Set: racks}}},
+			&AlterBrokerConfigs{Brokers: []BrokerConfigChange{{Broker: NoNode, Set: racks}}},
+			&AlterGroupConfigs{Groups: []GroupConfigChange{{Group: "g", Set: map[string]string{SettingShareOrder: "key"}}}},
+		}
 	case LogStartLevel:
 		return []Command{&RecordDeletions{Broker: BrokerEpoch{ID: 2, Epoch: 17}, Items: []PrefixDeletion{{
 			Partition: record.PartitionID{Topic: record.TopicID{1, 2, 3}, Partition: 4}, Prefix: DeletedPrefix{End: 9, LastEpoch: 2, LeaderEpoch: 3},

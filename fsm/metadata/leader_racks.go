@@ -53,6 +53,15 @@ func (i *Image) OrderByRacks(replicas []int32, racks LeaderRacks) []int32 {
 	return ordered
 }
 
+// hasReplicas reports whether a partition has the replicas of a plan, in that order or in one that leader.racks has made of it since.
+func (i *Image) hasReplicas(p *Partition, planned []int32) bool {
+	if slices.Equal(p.Replicas, planned) {
+		return true
+	}
+	racks := i.LeaderRacks(i.TopicByID(p.ID.Topic).Configs)
+	return len(racks) > 0 && SameSet(p.Replicas, planned) && slices.Equal(p.Replicas, i.OrderByRacks(p.Replicas, racks))
+}
+
 // UnknownLeaderRacks returns the racks that a value of leader.racks lists and no broker has, each with a topic that lists it. That is ""
 // for the default.
 func (i *Image) UnknownLeaderRacks() map[string]string {
@@ -154,8 +163,20 @@ func (s *State) preferLeastUsed(replicas []int32, racks LeaderRacks, preferred m
 }
 
 // orderReplicas puts the replicas of a record that is not stored yet into the order of its topic's preference. Its leader stays.
+//
+// Partitions come here one at a time, so counting the others would cost the square of their number. Instead, the partition's number
+// chooses among the replicas that may replace a preferred leader.
 func (s *State) orderReplicas(p *Partition, configs map[string]string) {
-	p.Replicas = s.head.OrderByRacks(p.Replicas, s.head.LeaderRacks(configs))
+	racks := s.head.LeaderRacks(configs)
+	ordered := s.head.OrderByRacks(p.Replicas, racks)
+	if ordered[0] != p.Replicas[0] {
+		rank := s.head.rankOf(ordered[0], racks)
+		best := ordered[:countIn(ordered, func(id int32) bool { return s.head.rankOf(id, racks) == rank })]
+		slices.Sort(best)
+		chosen := int(p.ID.Partition) % len(best)
+		best[0], best[chosen] = best[chosen], best[0]
+	}
+	p.Replicas = ordered
 	p.ISR = inReplicaOrder(p, p.ISR)
 	p.Reorder = false
 }

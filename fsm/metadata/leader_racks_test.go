@@ -149,3 +149,38 @@ func TestLeaderRacksNeedTheirLevel(t *testing.T) {
 		require.Equal(t, LeaderRacksLevel, NeedsLevel(cmd), "%+v", cmd)
 	}
 }
+
+func TestReorderingAfterAChangeOfRuleSpreadsLeadersToo(t *testing.T) {
+	w := rackedWorld(t, "aab")
+	p := w.topic("t", 1, []int32{3, 1, 2}, []int32{3, 1, 2})
+	change := preferRacks(p, "a")
+	change.Topics[0].Rule = RuleQuorum
+	require.NoError(t, w.one(change))
+	for number, want := range [][]int32{{1, 2, 3}, {2, 1, 3}} {
+		p.Partition = int32(number)
+		require.NoError(t, w.finished(w.finish(p, 1, 2, 3)))
+		require.Equal(t, want, w.at(p).Replicas)
+	}
+}
+
+func TestBalanceKeepsItsMovesWhenLeaderRacksChange(t *testing.T) {
+	w := rackedWorld(t, "abcd")
+	active := w.topic("t", 1, []int32{1, 2, 3}, []int32{1, 2, 3})
+	pending := record.PartitionID{Topic: active.Topic, Partition: 1}
+	var plan OperationPlan
+	for _, p := range []record.PartitionID{active, pending} {
+		plan.Pending = append(plan.Pending, PlannedMove{Partition: p, From: []int32{1, 2, 3}, To: []int32{1, 4, 3}})
+	}
+	id := w.apply(&BeginOperation{Spec: OperationSpec{Kind: OperationBalance, Node: NoNode}, Plan: plan}).Index
+	require.NoError(t, w.apply(&AdvanceOperation{ID: id, Start: []record.PartitionID{active}}).Err)
+	require.NoError(t, w.one(preferRacks(active, "c")))
+	require.NoError(t, w.apply(&AdvanceOperation{ID: id, Start: []record.PartitionID{pending}}).Err)
+	for _, p := range []record.PartitionID{active, pending} {
+		require.NoError(t, w.alter(p, 1, 2, 3, 4))
+		require.NoError(t, w.finished(w.finish(p, 1, 2, 3, 4)))
+		require.Equal(t, []int32{3, 1, 4}, w.at(p).Replicas)
+	}
+	require.NoError(t, w.apply(&AdvanceOperation{ID: id}).Err)
+	op := w.s.Image().RunningOperation()
+	require.Equal(t, []int{2, 0}, []int{op.Done.Moves, op.Skipped})
+}

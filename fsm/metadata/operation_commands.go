@@ -141,7 +141,7 @@ func (s *State) mutableOperation(id uint64) (*Operation, error) {
 		switch p := s.head.Partition(m.Partition); {
 		case s.head.Moving(&m):
 			op.Active = append(op.Active, m)
-		case p != nil && slices.Equal(p.Replicas, m.To):
+		case p != nil && s.head.hasReplicas(p, m.To):
 			op.Done.Add(m)
 		default:
 			op.Skipped++
@@ -181,7 +181,7 @@ func (s *State) advanceOperation(c *AdvanceOperation) error {
 // Obsolete reports whether a pending move was planned for replicas that its partition no longer has, or for a node that is gone.
 func (i *Image) Obsolete(m *PlannedMove) bool {
 	p := i.Partition(m.Partition)
-	return p == nil || p.Change() == ChangeReplicas || !slices.Equal(p.Replicas, m.From) ||
+	return p == nil || p.Change() == ChangeReplicas || !i.hasReplicas(p, m.From) ||
 		slices.ContainsFunc(m.To, func(id int32) bool { return !i.Broker(id).HostsReplicas() })
 }
 

@@ -26,7 +26,7 @@ const (
 type keyReading struct {
 	running    bool
 	drained    position      // where a read would find nothing
-	err        error         // of the last read; nothing from its offset on is delivered
+	err        error         // of the last read, once reads have failed for about a second
 	retryDelay time.Duration // after the last read; 0 unless it has failed
 	// checking means that checkBlockers is running.
 	checking bool
@@ -34,13 +34,13 @@ type keyReading struct {
 
 // readKeysIfDue starts a read of keys if the state wants one, and the log may have them.
 func (p *sharePartition) readKeysIfDue() {
-	if !p.g.settings.KeyOrder || !p.usable() || p.keys.running {
+	if !p.g.settings.KeyOrder || !p.usable() || p.changingEpoch() || p.keys.running {
 		return
 	}
 	plan := p.newPlan()
 	plan.first, plan.end = p.state.KeysWanted()
 	if plan.first >= plan.end || p.keys.drained == (position{plan.first, plan.version}) {
-		p.keys.err = nil
+		p.setKeysError(nil)
 		return
 	}
 	plan.maxBytes = int32(min(maxKeyReadBytes, estimateBytes(plan.end-plan.first, p.bytesPerOffset)))
@@ -84,11 +84,11 @@ func (p *sharePartition) setKeysError(err error) {
 		return
 	}
 	p.keys.retryDelay = min(max(2*p.keys.retryDelay, minRetryDelay), maxKeyRetryDelay)
-	first, _ := p.state.KeysWanted()
-	p.keys.err = fmt.Errorf("the key of offset %d cannot be read, so no later record is delivered: %w", first, err)
-	if p.keys.retryDelay < maxKeyRetryDelay { // a change of the leader causes a few failures
+	if p.keys.retryDelay < maxKeyRetryDelay { // a change of the leader, or a repair, causes a few failures
 		return
 	}
+	first, _ := p.state.KeysWanted()
+	p.keys.err = fmt.Errorf("the key of offset %d cannot be read, so no later record is delivered: %w", first, err)
 	if suppressed, ok := p.g.m.logLimit.Pass("keys "+p.g.name, time.Now()); ok {
 		p.g.log.Warn("failed to read the key of a record: no later one is delivered", "topic", p.topic, "partition", p.id.Partition,
 			"offset", first, "err", err, "suppressed", suppressed)
@@ -201,7 +201,10 @@ func (r *request) shortenWait(now time.Time) {
 			continue
 		}
 		since, blocking := e.p.state.BlockingSince(r.session.member)
-		if deadline := now.Add(max(now.Sub(since), minBlockingWait)); blocking && deadline.Before(r.deadline) {
+		if !blocking || since.After(now) { // the latter if the lock duration was lowered meanwhile
+			continue
+		}
+		if deadline := now.Add(max(now.Sub(since), minBlockingWait)); deadline.Before(r.deadline) {
 			r.deadline = deadline
 		}
 	}

@@ -126,6 +126,8 @@ func TestNothingIsDeliveredAfterARecordThatCannotBeRead(t *testing.T) {
 		f.append(0, keyedBatch("a"), damaged, keyedBatch("c"))
 		require.Equal(t, "0:0-0x1", c.fetch())
 		require.NoError(t, c.acknowledge(0, 0, share.Accept))
+		require.Empty(t, f.order().Error, "a first failure is no stall")
+		c.fetch()
 		require.Equal(t, "0:error", c.fetch())
 		require.Contains(t, f.order().Error, "the key of offset 1 cannot be read, so no later record is delivered")
 
@@ -137,6 +139,14 @@ func TestNothingIsDeliveredAfterARecordThatCannotBeRead(t *testing.T) {
 		c.fetch() // starts the read, and still reports the last one
 		require.Equal(t, "0:1-2x1", c.fetch())
 		require.Empty(t, f.order().Error)
+	})
+}
+
+func TestSingleFailedReadOfKeysReachesNoClient(t *testing.T) {
+	runOrdered(t, func(t *testing.T, f *fixture) {
+		f.append(0, keyedBatch("a"))
+		f.locked(func() { f.logs[0].failReads = 1 })
+		require.Equal(t, "0:0-0x1", f.consumer("a").fetch())
 	})
 }
 

@@ -184,6 +184,11 @@ func (c *schemaCommands) newDelete() *cobra.Command {
 			if args[0] == "" || cmd.Flags().Changed("version") && version == "" {
 				return cli.Usage("the subject or --version is empty")
 			}
+			if !cmd.Flags().Changed("registry") { // else that decides, as -b does
+				if err := c.app.RefuseOtherCluster(cmd.Context()); err != nil {
+					return err
+				}
+			}
 			return c.show(cmd, &schemaDeletionView{}, func(ctx context.Context, r *schemaclient.Client) (cli.View, error) {
 				if permanent {
 					if err := c.app.Confirm(ctx, yes, permanentDeletion(ctx, r, args[0], version)); err != nil {
