@@ -124,16 +124,7 @@ func TestMirrorHoldAndDryRunRefuseWhatCannotBeCopied(t *testing.T) {
 	m.source.CreateUnreplicated("t", 1, "retention.bytes=1000000")
 	m.start("")
 	m.awaitCaughtUp("t")
-	m.from.intercept(func(_ kmsg.Request, forward func() kmsg.Response) kmsg.Response {
-		resp := forward()
-		if described, ok := resp.(*kmsg.DescribeConfigsResponse); ok {
-			for i := range described.Resources {
-				described.Resources[i].Configs = append(described.Resources[i].Configs, kmsg.DescribeConfigsResponseResourceConfig{
-					Name: "min.insync.replicas", Value: new("5"), Source: kmsg.ConfigSourceDynamicTopicConfig})
-			}
-		}
-		return resp
-	})
+	m.pretendConfigs(map[string]string{"min.insync.replicas": "5"})
 	for _, args := range []string{"--dry-run", "--hold 5m"} {
 		require.Regexp(t, "configs of t: .*min.insync.replicas", m.exits(7, "promote", args))
 	}

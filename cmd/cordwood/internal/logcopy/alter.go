@@ -1,10 +1,13 @@
 package logcopy
 
 import (
+	"cmp"
 	"context"
+	"errors"
 	"maps"
 	"slices"
 
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/fsm/partition"
@@ -49,6 +52,15 @@ func (c *Conn) ValidateImportedConfigs(ctx context.Context, topic string, import
 	return c.alterImported(ctx, topic, req)
 }
 
+// IsConfigRefusal reports whether a change has failed because of a config in it, and not because of the topic, the sender or the cluster.
+func IsConfigRefusal(err error) bool {
+	refusals := []error{
+		kerr.InvalidConfig, kerr.InvalidRequest, kerr.PolicyViolation, kerr.InvalidUpdateVersion, kerr.ReassignmentInProgress,
+		kerr.EligibleLeadersNotAvailable,
+	}
+	return slices.ContainsFunc(refusals, func(refusal error) bool { return errors.Is(err, refusal) })
+}
+
 func importedConfigsRequest(topic string, importEpoch int32, configs map[string]string) *kmsg.IncrementalAlterConfigsRequest {
 	resource := kmsg.IncrementalAlterConfigsRequestResource{ResourceType: kmsg.ConfigResourceTypeTopic, ResourceName: topic}
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
@@ -61,7 +73,8 @@ func importedConfigsRequest(topic string, importEpoch int32, configs map[string]
 }
 
 func (c *Conn) alterImported(ctx context.Context, topic string, req *kmsg.IncrementalAlterConfigsRequest) error {
-	return retry(ctx, c.timeout, func(ctx context.Context) error {
+	var refusal error // one is retriable, but lasts for as long as a partition is offline
+	err := retry(ctx, c.timeout, func(ctx context.Context) error {
 		to, err := c.controller(ctx)
 		if err != nil {
 			return err
@@ -74,6 +87,12 @@ func (c *Conn) alterImported(ctx context.Context, topic string, req *kmsg.Increm
 		if err != nil {
 			return err
 		}
-		return client.Refused("configs of "+topic, result.ErrorCode, result.ErrorMessage)
+		err = client.Refused("configs of "+topic, result.ErrorCode, result.ErrorMessage)
+		if IsConfigRefusal(err) {
+			refusal = err
+			return nil
+		}
+		return err
 	})
+	return cmp.Or(err, refusal)
 }

@@ -135,6 +135,22 @@ func (c Configs) Portable(defaults map[string]string) (configs map[string]string
 	return configs, ignored
 }
 
+// Removed returns the defaults of the configs that a copy has, and that are no longer set on its source. Portable cannot know of those
+// that Cordwood describes only where they are set. Other sources have no such configs, so there they are the operator's choice.
+func (c Configs) Removed(copied Configs) map[string]string {
+	defaults := map[string]string{}
+	if _, isCordwood := c.Values[metadata.SettingCommitRule]; !isCordwood {
+		return defaults
+	}
+	for _, name := range []string{metadata.SettingAppendConditions, metadata.SettingDeletionProtection} {
+		if c.Values[name] == "" && copied.Values[name] != "" {
+			setting, _ := metadata.LookupSetting(name)
+			defaults[name] = setting.Default
+		}
+	}
+	return defaults
+}
+
 const (
 	// timestampDifference was split into a limit for each direction in Kafka 3.6, and removed in 4.0.
 	timestampDifference = "message.timestamp.difference.max.ms"

@@ -120,6 +120,7 @@ func (v *inventory) addConfigs(ctx context.Context, names []string) {
 
 func (v *inventory) addTopicConfigs(topic string, source, target logcopy.Configs) {
 	wanted, ignored := source.Portable(nil)
+	maps.Copy(wanted, source.Removed(target))
 	equal := 0
 	for _, key := range slices.Sorted(maps.Keys(wanted)) {
 		override, overridden := v.State.Spec.Configs[key]

@@ -72,7 +72,7 @@ func deleteRetentionOf(configs map[string]string) time.Duration {
 // copyConfigs gives read-only topics the effective configs of their sources, which it returns by source name. failed has the errors of
 // single topics.
 func (l *Link) copyConfigs(ctx context.Context, names []string) (source map[string]logcopy.Configs, failed []error, err error) {
-	return l.changeConfigs(ctx, names, l.Target.SetImportedConfigs)
+	return l.changeConfigs(ctx, names, l.setConfigs)
 }
 
 // checkSettings returns why the configs of some topics, the ACLs or the quotas could not be copied now. It changes nothing.
@@ -108,13 +108,7 @@ func (l *Link) changeConfigs(
 	}
 	for i, name := range names {
 		have, described := target[name]
-		want, _ := source[sourceNames[i]].Portable(have.Values)
-		const unclean = metadata.SettingUncleanElection
-		if source[sourceNames[i]].Values[unclean] == "false" && slices.Contains(have.Overrides, unclean) {
-			want[unclean] = "false" // typically enabled for one incident, and then removed
-		}
-		maps.Copy(want, l.State.Spec.Configs)
-		maps.DeleteFunc(want, func(key, value string) bool { return key == metadata.SettingCommitRule || have.Values[key] == value })
+		want := configChanges(source[sourceNames[i]], have, l.State.Spec.Configs)
 		if !described || len(want) == 0 {
 			continue
 		}
