@@ -115,7 +115,7 @@ func TestKarapaceForgetsTheConfigOfAPurgedSubject(t *testing.T) {
 	l.addVersion("s", 2, []byte{})
 	l.addProtobuf("s", 1, 3, "message C {}")
 	require.False(t, hasConfig(l))
-	require.Subset(t, l.Served().UnwrittenTombstones(), l.RemoveConfig("s"))
+	require.Subset(t, l.Served().Corrections(), l.RemoveConfig("s"))
 	l.add(state.PutConfig("s", state.Config{Level: "FULL"}))
 	require.True(t, hasConfig(l))
 }

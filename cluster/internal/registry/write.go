@@ -62,11 +62,11 @@ func (r *Registry) commit(ctx context.Context, decide func(*change) error) error
 		if err != nil || c == nil {
 			return err
 		}
-		switch tombstones := c.UnwrittenTombstones(); {
+		switch corrections := c.Corrections(); {
 		case !c.topic.Exists:
 			err = r.create(ctx, c.topic)
-		case len(tombstones) > 0: // in batches of their own: see state/empty_values.go
-			err = cmp.Or(r.append(ctx, c.View, tombstones), errTombstonesFirst)
+		case len(corrections) > 0: // in batches of their own: see state/empty_values.go
+			err = cmp.Or(r.append(ctx, c.View, corrections), errCorrectionsFirst)
 		default:
 			err = r.append(ctx, c.View, slices.Concat(c.ids.Records(), c.Repairs(), c.records))
 			mayHaveCommitted = mayHaveCommitted || !errors.Is(err, ErrNotAppended)
@@ -124,8 +124,8 @@ func (c *change) checkWritable() error {
 
 // These say that an attempt has only prepared the change.
 var (
-	errTopicIsNew      = errors.New("the topic has only just been created")
-	errTombstonesFirst = errors.New("the deletions of the previous registry are still being written")
+	errTopicIsNew       = errors.New("the topic has only just been created")
+	errCorrectionsFirst = errors.New("the records of the previous registry are still being corrected")
 )
 
 // create creates the topic. It always returns an error, because the change still has to be written.

@@ -133,9 +133,13 @@ func (m *memoryTopic) compact(t testing.TB) {
 		var reader record.RecordReader
 		require.NoError(t, reader.Reset(&h, batch))
 		var keep []bool
+		var keys []string
 		for reader.Next() {
-			keep = append(keep, reader.Record.Value != nil && !seen[string(reader.Record.Key)])
-			seen[string(reader.Record.Key)] = true
+			keep, keys = append(keep, reader.Record.Value != nil), append(keys, string(reader.Record.Key))
+		}
+		for n, key := range slices.Backward(keys) {
+			keep[n] = keep[n] && !seen[key]
+			seen[key] = true
 		}
 		require.NoError(t, reader.Reset(&h, batch))
 		m.batches[i], err = reader.Rewrite(nil, record.Rewriting{Keep: keep})

@@ -11,34 +11,58 @@ import "fmt"
 // An empty value that precedes a checkpoint without its tombstone was therefore taken over by 0.6.0. Clients may have seen what it deletes
 // ever since, so that stays and is reported.
 
-// maxTombstoneBytes keeps a batch of tombstones well below max.message.bytes.
-const maxTombstoneBytes = 256 << 10
+// maxCorrectionBytes keeps a batch of corrections well below max.message.bytes.
+const maxCorrectionBytes = 256 << 10
 
-// Served returns a snapshot in which the empty values since the last checkpoint count as tombstones.
+// Served returns a snapshot in which the records since the last checkpoint mean what they did to the registry that wrote them. Empty values
+// count as tombstones, and Redpanda's rules apply.
 func (s *State) Served() *State {
 	served := s.Snapshot()
-	for _, f := range s.Findings() {
+	if s.redpanda != nil {
+		served = s.servedAsRedpanda()
+	}
+	for _, f := range served.Findings() {
 		if f.empty && f.Offset > s.checkpointOffset {
-			served.Apply(f.Offset, Record{Key: f.key.bytes()})
+			served.apply(f.Offset, Record{Key: f.key.bytes()})
 			served.unwritten = append(served.unwritten, f.key)
 		}
 	}
 	return served
 }
 
-// UnwrittenTombstones returns the next batch of the tombstones that Served has assumed.
-func (s *State) UnwrittenTombstones() (records []Record) {
-	bytes := 0
+// Corrections returns the next batch of the records that make a replay by any release give what Served has returned. A key's tombstones
+// share a batch with its value, so that no reader finds it missing.
+func (s *State) Corrections() (records []Record) {
+	bytes, seen := 0, map[key]bool{}
 	for _, k := range s.unwritten {
-		for _, r := range s.tombstones(k) {
-			records = append(records, r)
-			bytes += len(r.Key)
+		if seen[k] {
+			continue
 		}
-		if bytes >= maxTombstoneBytes {
+		seen[k] = true
+		rewritten := append(s.tombstones(k), s.current(k)...)
+		for _, r := range rewritten {
+			bytes += len(r.Key) + len(r.Value)
+		}
+		if bytes > maxCorrectionBytes && len(records) > 0 {
 			break
 		}
+		records = append(records, rewritten...)
 	}
 	return records
+}
+
+// current returns the record that stores the value of a key, if it has one.
+func (s *State) current(k key) []Record {
+	if v := s.Version(k.Subject, k.Version); k.Type == typeSchema && v != nil {
+		return []Record{PutVersion(*v)}
+	}
+	if config, set := s.Config(k.Subject); k.Type == typeConfig && set {
+		return []Record{PutConfig(k.Subject, config)}
+	}
+	if mode, set := s.Mode(k.Subject); k.Type == typeMode && set {
+		return []Record{PutMode(k.Subject, mode)}
+	}
+	return nil
 }
 
 // notePurgedConfig treats the config of a subject as deleted with an empty value if all its versions are. Karapace forgets the config
@@ -56,11 +80,14 @@ func (s *State) notePurgedConfig(offset int64, subject string) {
 	s.findings.Set(string(k.bytes()), Finding{Offset: offset, Detail: keptDetail(k), empty: true, key: k})
 }
 
-func keptDetail(k key) string {
-	what := fmt.Sprintf("the %s of subject %q", k.Type, k.Subject)
+func describe(k key) string {
 	if k.Type == typeSchema {
-		what = fmt.Sprintf("version %d of subject %q", k.Version, k.Subject)
+		return fmt.Sprintf("version %d of subject %q", k.Version, k.Subject)
 	}
-	return "the previous registry deleted " + what + " with an empty value, which an earlier takeover did not apply: " +
+	return fmt.Sprintf("the %s of subject %q", k.Type, k.Subject)
+}
+
+func keptDetail(k key) string {
+	return "the previous registry deleted " + describe(k) + " with an empty value, which an earlier takeover did not apply: " +
 		"check it, and delete it again if it is still served"
 }

@@ -45,6 +45,11 @@ func UnsupportedConfigFields(config json.RawMessage) []string {
 
 // Apply replays one record. It keeps no reference to its bytes.
 func (s *State) Apply(offset int64, r Record) {
+	s.applyAsRedpanda(offset, r)
+	s.apply(offset, r)
+}
+
+func (s *State) apply(offset int64, r Record) {
 	s.records++
 	var k key
 	if err := json.Unmarshal(r.Key, &k); err != nil || k.Type == "" {
@@ -65,7 +70,7 @@ func (s *State) Apply(offset int64, r Record) {
 		s.spellings.Set(ours, append(slices.Clip(others), string(r.Key)))
 	}
 	if k.Type == typeConfig && k.Subject == ReservedSubject && len(r.Value) > 0 {
-		s.checkpointOffset = offset
+		s.checkpointOffset, s.redpanda = offset, nil
 	}
 	s.findings.Delete(ours)
 	if f := s.applyValue(k, r.Value); f != nil {

@@ -69,6 +69,10 @@ type State struct {
 	checkpointOffset int64 // of the latest; -1 without one
 	records          int64
 	unwritten        []key // see Served
+
+	// See redpanda.go.
+	redpanda *State                      // the second state; nil if there is none
+	ignored  *btree.Map[string, Finding] // in the second state, by the bytes of the key
 }
 
 func index(first func(a, b *Version) int) *btree.BTreeG[*Version] {
@@ -87,6 +91,7 @@ func New() *State {
 		bySketch: index(func(a, b *Version) int { return cmp.Compare(a.sketch, b.sketch) }),
 		configs:  new(btree.Map[string, Config]), modes: new(btree.Map[string, string]),
 		spellings: new(btree.Map[string, []string]), findings: new(btree.Map[string, Finding]), checkpointOffset: -1,
+		ignored: new(btree.Map[string, Finding]),
 	}
 }
 
@@ -95,6 +100,10 @@ func (s *State) Snapshot() *State {
 	c := *s
 	c.byName, c.byID, c.byGUID, c.bySketch = s.byName.Copy(), s.byID.Copy(), s.byGUID.Copy(), s.bySketch.Copy()
 	c.configs, c.modes, c.spellings, c.findings = s.configs.Copy(), s.modes.Copy(), s.spellings.Copy(), s.findings.Copy()
+	c.ignored = s.ignored.Copy()
+	if s.redpanda != nil {
+		c.redpanda = s.redpanda.Snapshot()
+	}
 	return &c
 }
 
