@@ -187,7 +187,7 @@ func (s *Setting) bounds() string {
 func AcceptSetting(name, raw string) (string, error) {
 	s, ok := LookupSetting(name)
 	if !ok {
-		return "", fmt.Errorf("%w: %q is not a topic config", ErrInvalidConfig, name)
+		return "", fmt.Errorf("%w: %q is not a topic config%s", ErrInvalidConfig, name, redpandaHint(name))
 	}
 	return s.Accept(raw)
 }
