@@ -329,7 +329,7 @@ backup-kafka: build ## back up Kafka 2.3, 2.8, 3.9 and 4.4, and restore each int
 .PHONY: mirror-kafka
 mirror-kafka: build ## mirror Kafka 2.3, 2.8, 3.9 and 4.4 as they lose, delete and compact records, and import users (needs Java and Maven)
 	$(KAFKA) install
-	$(LOOP) -run 'TestMirrorSource|TestMirrorCrossesHugeGaps|TestMirrorOfOlderKafka|TestImportUsersOfKafka' -kafka "$(CURDIR)/$(KAFKA)"
+	$(LOOP) -run 'TestMirrorSource|TestMirrorCrossesHugeGaps|TestMirrorOfOlderKafka|TestImportUsersOfKafka|TestRedpanda' -kafka "$(CURDIR)/$(KAFKA)"
 
 .PHONY: apply-kafka
 apply-kafka: build ## export a file from Kafka 4.4, and apply it to Cordwood (needs Java and Maven)

@@ -29,6 +29,7 @@ var readOnlyAPIs = []kmsg.Key{
 	kmsg.ApiVersions, kmsg.Metadata, kmsg.DescribeCluster, kmsg.Fetch, kmsg.ListOffsets, kmsg.OffsetForLeaderEpoch, kmsg.DescribeConfigs,
 	kmsg.FindCoordinator, kmsg.ListGroups, kmsg.DescribeGroups, kmsg.ConsumerGroupDescribe, kmsg.OffsetFetch, kmsg.DescribeProducers,
 	kmsg.DescribeACLs, kmsg.DescribeClientQuotas, kmsg.DescribeUserSCRAMCredentials, kmsg.ShareGroupDescribe, kmsg.DescribeShareGroupOffsets,
+	kmsg.ListPartitionReassignments,
 }
 
 // startMirrorNodes starts a cluster whose groups and transactions are ready soon.

@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"slices"
+	"strings"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -24,22 +25,32 @@ type Quota struct {
 }
 
 // Quotas returns all quotas, in order.
+// It leaves out those that SplitQuotas only names.
 func (c *Client) Quotas(ctx context.Context) ([]Quota, error) {
+	all, _, err := c.SplitQuotas(ctx)
+	return all, err
+}
+
+// SplitQuotas is Quotas, and also names the entities with a type that Cordwood lacks, such as Redpanda's client-id-prefix.
+func (c *Client) SplitQuotas(ctx context.Context) (all []Quota, unsupported []string, err error) {
 	resp, err := kmsg.NewPtrDescribeClientQuotasRequest().RequestWith(ctx, c.anyBroker())
 	if err != nil {
-		return nil, err
+		return nil, nil, err
 	}
 	if err := Refused("", resp.ErrorCode, resp.ErrorMessage); err != nil {
-		return nil, err
+		return nil, nil, err
 	}
-	all := []Quota{}
+	all = []Quota{}
 	for _, e := range resp.Entries {
 		q := Quota{Limits: map[string]float64{}}
+		var parts []string
+		supported := true
 		for _, part := range e.Entity {
 			name := access.Default
 			if part.Name != nil {
 				name = *part.Name
 			}
+			parts = append(parts, part.Type+" "+name)
 			switch part.Type {
 			case quotaUser:
 				q.Entity.User = name
@@ -47,7 +58,13 @@ func (c *Client) Quotas(ctx context.Context) ([]Quota, error) {
 				q.Entity.ClientID = name
 			case quotaIP:
 				q.Entity.IP = name
+			default:
+				supported = false
 			}
+		}
+		if !supported {
+			unsupported = append(unsupported, strings.Join(parts, ", "))
+			continue
 		}
 		for _, v := range e.Values {
 			q.Limits[v.Key] = v.Value
@@ -55,7 +72,8 @@ func (c *Client) Quotas(ctx context.Context) ([]Quota, error) {
 		all = append(all, q)
 	}
 	slices.SortFunc(all, func(a, b Quota) int { return access.CompareEntities(a.Entity, b.Entity) })
-	return all, nil
+	slices.Sort(unsupported)
+	return all, unsupported, nil
 }
 
 // SetQuotas sets and removes quotas of one entity. The change must have passed Check.

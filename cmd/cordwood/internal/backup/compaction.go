@@ -5,7 +5,6 @@ import (
 	"context"
 	"errors"
 	"fmt"
-	"strconv"
 	"time"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
@@ -64,7 +63,7 @@ func (p *partitionCopy) followCompaction(ctx context.Context, chunk logcopy.Chun
 	if !chunk.Sparse {
 		return nil
 	}
-	limit, err := strconv.ParseInt(t.Configs[metadata.SettingDeleteRetentionMS], 10, 64)
+	limit, err := t.configs().DeleteRetentionMS()
 	if err != nil {
 		return fmt.Errorf("the source reports no valid %s: %w", metadata.SettingDeleteRetentionMS, err)
 	}

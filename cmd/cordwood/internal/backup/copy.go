@@ -58,6 +58,10 @@ func (c *creation) warn(format string, args ...any) {
 	c.warnings = append(c.warnings, fmt.Sprintf(format, args...))
 }
 
+func (t *topic) configs() logcopy.Configs {
+	return logcopy.Configs{Values: t.Configs, Overrides: t.Overrides}
+}
+
 func (t *topic) hasPolicy(policy string) bool {
 	return slices.Contains(metadata.SplitList(t.Configs[metadata.SettingCleanupPolicy]), policy)
 }
@@ -224,7 +228,8 @@ func (p *partitionCopy) copyToTarget(ctx context.Context, cursor *logcopy.Cursor
 		if err != nil {
 			return err
 		}
-		if chunk.Compacted && p.base.ID != "" && len(p.Ranges) > 0 { // cleanup.policy was changed, and changed back
+		wasCompacted := chunk.Compacted && p.topic.configs().GapsShowCompaction()
+		if wasCompacted && p.base.ID != "" && len(p.Ranges) > 0 { // cleanup.policy was changed, and changed back
 			p.warn("%s is copied again: the source has compacted it since the previous backup", p.name())
 			cursor = p.restart(p.Start)
 			continue

@@ -131,6 +131,9 @@ func (c *creation) describe(ctx context.Context) (err error) {
 	for _, t := range c.topics {
 		c.m.Topics = append(c.m.Topics, topic{Name: t.Name, ID: t.ID, Replication: t.Replication, Configs: configs[t.Name].Values,
 			Overrides: configs[t.Name].Overrides, Partitions: make([]partition, t.Partitions)})
+		for _, warning := range configs[t.Name].UnreadableWarnings() {
+			c.warn("%s: %s", t.Name, warning)
+		}
 	}
 	if c.topics[0].ID.IsZero() {
 		c.warnings = append(c.warnings, "the source has no topic ids: all records are copied each time, and a re-created topic may go unnoticed")
@@ -158,7 +161,10 @@ func (c *creation) describeAccess(ctx context.Context) (err error) {
 	if c.m.ACLs, err = c.source.AccessRules(ctx, client.AnyRule()); err != nil && !errors.Is(err, kerr.SecurityDisabled) {
 		return fmt.Errorf("read the ACLs (--skip-access leaves them out): %w", err)
 	}
-	quotas, err := c.source.Quotas(ctx)
+	quotas, unsupported, err := c.source.SplitQuotas(ctx)
+	for _, entity := range unsupported {
+		c.warn("the backup lacks the quotas of %s: %s", entity, logcopy.UnsupportedEntity)
+	}
 	if errors.Is(err, logcopy.ErrNoQuotaAPI) {
 		c.warn("the backup has no quotas: %v", err)
 	} else if err != nil {

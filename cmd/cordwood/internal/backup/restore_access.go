@@ -9,12 +9,15 @@ import (
 
 	"cordwood/cmd/cordwood/internal/logcopy"
 	"cordwood/fsm/access"
+	"cordwood/fsm/metadata"
 )
 
 const aclsPerRequest = 500
 
 // planAccess returns the ACLs to create, and checks that the cluster will enforce them.
 func (r *restoration) planAccess(ctx context.Context) ([]access.Rule, error) {
+	hasSchemas := r.m.topicsByName()[metadata.SchemasTopic] != nil
+	r.result.Warnings = append(r.result.Warnings, logcopy.SecretsWarnings(r.m.ClusterID, hasSchemas)...)
 	for _, q := range r.m.Quotas {
 		change := access.QuotaChange{Entity: q.Entity, Set: q.Limits}
 		if !r.opt.Quotas {
@@ -45,6 +48,12 @@ func (r *restoration) selectACLs() ([]access.Rule, error) {
 	}
 	selected, omitted, err := r.opt.ACLs.Select(r.m.ACLs, topics, groups)
 	r.result.Warnings = append(r.result.Warnings, omitted...)
+	for _, acl := range logcopy.Unmatched(selected) {
+		r.warn("%s", logcopy.UnmatchedWarning(acl))
+		if acl.Permission == kmsg.ACLPermissionTypeDeny { // CreateAcls refuses it
+			selected = slices.DeleteFunc(selected, func(other access.Rule) bool { return other == acl })
+		}
+	}
 	return selected, err
 }
 

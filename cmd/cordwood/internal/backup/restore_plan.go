@@ -163,7 +163,7 @@ func (r *restoration) configure(ctx context.Context, t *topic, n *logcopy.NewImp
 
 // configsOf returns the configs that give a topic its effective values in a cluster with other defaults.
 func (r *restoration) configsOf(ctx context.Context, t *topic, defaults map[string]string) (map[string]string, error) {
-	source := logcopy.Configs{Values: t.Configs, Overrides: t.Overrides}
+	source := t.configs()
 	portable, ignored := source.Portable(defaults)
 	if adjustment := source.Adjustment(); adjustment != "" {
 		r.warn("%s: %s", t.Name, adjustment)
@@ -174,6 +174,9 @@ func (r *restoration) configsOf(ctx context.Context, t *topic, defaults map[stri
 	configs, lacksStore, err := r.target.CreationConfigs(ctx, source, portable, r.opt.Configs)
 	if lacksStore {
 		r.warn("%s: %s", t.Name, logcopy.NotTiered)
+	}
+	for _, warning := range source.BucketWarnings(configs) {
+		r.warn("%s: %s", t.Name, warning)
 	}
 	return configs, err
 }

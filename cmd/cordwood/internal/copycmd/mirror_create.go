@@ -75,6 +75,7 @@ func newMirrorCreate(a *cli.App) *cobra.Command {
 	flags.Int16VarP(&f.Spec.Replication, "replication", "r", 0, "Replication factor (default: that of the source)")
 	flags.StringVar(&f.Spec.ACLs, "acls", string(logcopy.ACLsSelected), "ACLs to copy: selected (of the topics and their groups), all or none")
 	flags.BoolVar(&f.Spec.Quotas, "quotas", false, "Also copy client quotas, replacing values that are set")
+	flags.BoolVar(&f.AllowUnmatchedACLs, "allow-unmatched-acls", false, unmatchedUsage)
 	flags.BoolVar(&f.Replace, "replace", false, "Replace the definition of an existing mirror; the topics that it has stay mirrored")
 	flags.BoolVar(&f.DryRun, "dry-run", false, "Only check")
 	return f.source.register(cmd)

@@ -50,6 +50,8 @@ func newMirrorPromote(a *cli.App) *cobra.Command {
 	cmd.Flags().DurationVar(&opt.Settle, "settle", 10*time.Second, "How long the source must stay idle")
 	cmd.Flags().DurationVar(&opt.Wait, "wait", time.Minute, "Time limit for the copier to catch up and for groups to leave the source")
 	cmd.Flags().DurationVar(&opt.Hold, "hold", 0, "First make Produce retriable for this long, so that producers can move; extends --wait")
+	cmd.Flags().BoolVar(&opt.AllowExpired, "allow-expired", false, "Promote Redpanda's records that retention may then delete at once")
+	cmd.Flags().BoolVar(&opt.AllowUnmatchedACLs, "allow-unmatched-acls", false, unmatchedUsage)
 	cmd.Flags().BoolVar(&opt.DryRun, "dry-run", false, "Only check, once")
 	return source.register(cmd)
 }

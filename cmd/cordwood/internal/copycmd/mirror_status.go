@@ -28,7 +28,7 @@ func newMirrorStatus(a *cli.App) *cobra.Command {
 				if err != nil {
 					return nil, err
 				}
-				return &mirrorStatusView{cli.APIVersion, mirrors, name != ""}, nil
+				return &mirrorStatusView{cli.APIVersion, mirrors, expiryWarnings(ctx, copyConn(a, c), mirrors), name != ""}, nil
 			})
 		}}, &mirrorStatusView{})
 }
@@ -36,6 +36,7 @@ func newMirrorStatus(a *cli.App) *cobra.Command {
 type mirrorStatusView struct {
 	APIVersion string                   `json:"apiVersion"`
 	Mirrors    []metadata.MirrorSummary `json:"mirrors"`
+	Warnings   map[string][]string      `json:"warnings,omitempty"` // by mirror
 
 	withTopics bool
 }
@@ -66,7 +67,11 @@ func (v *mirrorStatusView) Table(w io.Writer, wide bool) {
 		if (v.withTopics || wide) && len(m.Topics) > 0 {
 			writeMirrorTopics(w, m)
 		}
-		for n, note := range mirrorNotes(m, wide) {
+		notes := mirrorNotes(m, wide)
+		for _, warning := range v.Warnings[m.Name] {
+			notes = append(notes, "warning: "+warning)
+		}
+		for n, note := range notes {
 			if n == 0 {
 				_, _ = fmt.Fprintf(w, "\nmirror %s:\n", m.Name)
 			}

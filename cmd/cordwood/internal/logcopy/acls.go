@@ -70,6 +70,20 @@ func (s ACLScope) Select(acls []access.Rule, topics map[string]string, groups []
 	return slices.Compact(selected), omitted, nil
 }
 
+// Unmatched returns the ACLs whose principal no client of Cordwood has, such as a role or a group. A mirror copies them all the same: under
+// access.allow_everyone_if_no_acl_found, a resource without them would be open to all.
+func Unmatched(acls []access.Rule) []access.Rule {
+	return slices.DeleteFunc(slices.Clone(acls), func(acl access.Rule) bool { return access.UserOf(acl.Principal) != "" })
+}
+
+// UnmatchedDetail says why such an ACL has no effect.
+const UnmatchedDetail = "Cordwood matches only User principals"
+
+// UnmatchedWarning describes an ACL that Unmatched has returned.
+func UnmatchedWarning(acl access.Rule) string {
+	return fmt.Sprintf("ACL %s has no effect here: %s", acl, UnmatchedDetail)
+}
+
 // AccessRules returns the ACLs that match a filter.
 func (c *Conn) AccessRules(ctx context.Context, filter access.Filter) (acls []access.Rule, err error) {
 	err = c.retryThrottled(ctx, func() (err error) {

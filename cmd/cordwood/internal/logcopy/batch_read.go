@@ -27,12 +27,14 @@ const (
 	LogStart Bound = iota
 	HighWatermark
 	LastStable
+	FirstRecord // the first with a timestamp; the offset is -1 if there is none
 )
 
 // Listed is an item of ListOffsets.
 type Listed struct {
 	Item
-	Offset int64 // result
+	Offset    int64 // result
+	Timestamp int64 // result for FirstRecord; record.NoTimestamp if there is none
 }
 
 // ListOffsets returns one bound of each partition, in the same order. It is a batched call.
@@ -41,8 +43,11 @@ func (c *Conn) ListOffsets(ctx context.Context, partitions []Partition, bound Bo
 	for i, p := range partitions {
 		items[i] = &Listed{Item: Item{Partition: p}}
 	}
-	if bound == LogStart {
+	switch bound {
+	case LogStart:
 		timestamp = client.First
+	case FirstRecord:
+		timestamp = 0
 	}
 	atLeaders(ctx, c, items, func(ctx context.Context, b *leaderItems[*Listed]) error {
 		req := kmsg.NewPtrListOffsetsRequest()
@@ -65,7 +70,8 @@ func (c *Conn) ListOffsets(ctx context.Context, partitions []Partition, bound Bo
 		for _, t := range resp.Topics {
 			for _, p := range t.Partitions {
 				if x, ok := b.result(t.Topic, record.TopicID{}, p.Partition, kerr.ErrorForCode(p.ErrorCode)); ok {
-					if x.Offset = p.Offset; x.Err == nil && p.Offset < 0 {
+					x.Offset, x.Timestamp = p.Offset, p.Timestamp
+					if x.Err == nil && p.Offset < 0 && bound != FirstRecord {
 						x.Err = kerr.OffsetNotAvailable
 					}
 				}

@@ -27,6 +27,17 @@ func (c Configs) Compacted() bool {
 	return slices.Contains(metadata.SplitList(c.Values[metadata.SettingCleanupPolicy]), "compact")
 }
 
+// RetentionMS returns the age at which records are deleted. limited is false if none is.
+func (c Configs) RetentionMS() (ms int64, limited bool) {
+	ms, err := strconv.ParseInt(c.Values[metadata.SettingRetentionMS], 10, 64)
+	return ms, err == nil && ms >= 0 && slices.Contains(metadata.SplitList(c.Values[metadata.SettingCleanupPolicy]), "delete")
+}
+
+// DeleteRetentionMS returns for how long compaction keeps a tombstone.
+func (c Configs) DeleteRetentionMS() (int64, error) {
+	return strconv.ParseInt(c.translated().Values[metadata.SettingDeleteRetentionMS], 10, 64)
+}
+
 // BrokerValues returns the effective configs of one broker, which stands for the cluster. A withheld value is empty.
 func (c *Conn) BrokerValues(ctx context.Context) (map[string]string, error) {
 	values := map[string]string{}
@@ -158,7 +169,7 @@ const (
 	minSegmentBytes = 1 << 20
 )
 
-// translated returns the configs of an older Kafka under today's names and limits.
+// translated returns the configs of an older Kafka, or of Redpanda, under today's names and limits.
 func (c Configs) translated() Configs {
 	values := maps.Clone(c.Values)
 	if limit, ok := values[timestampDifference]; ok {
@@ -168,6 +179,9 @@ func (c Configs) translated() Configs {
 				values[name] = limit
 			}
 		}
+	}
+	if c.FromRedpanda() {
+		translateRedpanda(values)
 	}
 	if c.Adjustment() != "" {
 		values[metadata.SettingSegmentBytes] = strconv.Itoa(minSegmentBytes)

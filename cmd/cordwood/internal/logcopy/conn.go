@@ -1,4 +1,4 @@
-// Package logcopy moves record batches between clusters at their offsets. The source may be Kafka or Cordwood:
+// Package logcopy moves record batches between clusters at their offsets. The source may be Kafka, Redpanda (redpanda.go) or Cordwood:
 //
 //   - Conn.Topics and Conn.GroupOffsets describe it (source.go, groups.go), and a Cursor reads one partition as Chunks (cursor.go).
 //   - Conn.CreateImport, Claim and Promote manage read-only topics on Cordwood (import.go), and a Writer appends Chunks (writer.go).
@@ -12,6 +12,7 @@ import (
 	"errors"
 	"fmt"
 	"sync"
+	"sync/atomic"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -49,7 +50,8 @@ type leader struct{ node, epoch int32 }
 // Conn is a connection to a cluster that follows leader changes. It is safe for concurrent use.
 type Conn struct {
 	*client.Client
-	timeout time.Duration
+	timeout  time.Duration
+	redpanda atomic.Bool // by the cluster id that Topics has seen
 
 	mu      sync.Mutex
 	leaders map[Partition]leader

@@ -95,7 +95,7 @@ func (c *Cursor) Next(ctx context.Context) (Chunk, error) {
 			}
 		}
 		if time.Since(began) > c.conn.timeout {
-			return Chunk{}, fmt.Errorf("the source has returned nothing at offset %d for %s", c.Offset, c.conn.timeout)
+			return Chunk{}, fmt.Errorf("the source has returned nothing at offset %d for %s%s", c.Offset, c.conn.timeout, c.conn.NoRecordsHint())
 		}
 		if !client.Pause(ctx, retryInterval) {
 			return Chunk{}, ctx.Err()

@@ -30,7 +30,8 @@ func (c *Conn) Read(ctx context.Context, p Partition, offset int64, committed bo
 		}
 		at := Position{offset, record.NoEpoch}
 		if chunk, unreadable = at.advance(fetched.RecordBatches); unreadable == nil && chunk.End == offset {
-			return fmt.Errorf("the leader returns nothing at offset %d", offset) // a new leader's high watermark may be behind
+			// A new leader's high watermark may be behind.
+			return fmt.Errorf("the leader returns nothing at offset %d%s", offset, c.NoRecordsHint())
 		}
 		if committed {
 			chunk.keepCommitted(fetched.AbortedTransactions)

@@ -48,6 +48,7 @@ func (c *Conn) Topics(ctx context.Context, selects func(name string) bool) (clus
 		}
 		if topics = nil; resp.ClusterID != nil {
 			clusterID = *resp.ClusterID
+			c.redpanda.Store(IsRedpanda(clusterID))
 		}
 		for _, t := range resp.Topics {
 			if t.Topic == nil || t.IsInternal || BrokerTopic(*t.Topic) || !selects(*t.Topic) {

@@ -7,8 +7,6 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
-
-	"cordwood/transport/client"
 )
 
 // The first versions of Fetch in some releases of Kafka.
@@ -51,23 +49,6 @@ func (c *Conn) Versions(ctx context.Context) (Versions, error) {
 		}
 		return kerr.ErrorForCode(resp.ErrorCode)
 	})
-}
-
-// Quotas returns all quotas, or ErrNoQuotaAPI.
-func (c *Conn) Quotas(ctx context.Context) ([]client.Quota, error) {
-	versions, err := c.Versions(ctx)
-	if err != nil {
-		return nil, err
-	}
-	if !versions.Supports(kmsg.DescribeClientQuotas) {
-		return nil, ErrNoQuotaAPI
-	}
-	var quotas []client.Quota
-	err = c.retryThrottled(ctx, func() (err error) {
-		quotas, err = c.Client.Quotas(ctx)
-		return err
-	})
-	return quotas, err
 }
 
 // sendFetch sends a Fetch request. A broker with an inter.broker.protocol.version below 2.8 has no topic ids, although it advertises the

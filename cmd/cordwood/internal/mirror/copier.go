@@ -13,6 +13,7 @@ import (
 	"golang.org/x/sync/semaphore"
 
 	"cordwood/cmd/cordwood/internal/logcopy"
+	"cordwood/fsm/access"
 	"cordwood/fsm/metadata"
 	"cordwood/logstore/record"
 	"cordwood/transport/client"
@@ -58,6 +59,7 @@ type copier struct {
 	offsets     offsetSync
 	reporter    reporter
 	unsettled   []error                     // problems of the latest copy of configs, ACLs and quotas
+	unmatched   []access.Rule               // the copied ACLs without effect, as last logged
 	importedEnd map[logcopy.Partition]int64 // of promoted partitions
 }
 

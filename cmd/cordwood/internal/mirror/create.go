@@ -23,6 +23,8 @@ type CreateOptions struct {
 	Replace bool
 	DryRun  bool
 	User    string // the SASL user on the target; empty if there is none
+	// AllowUnmatchedACLs accepts a DENY whose principal Cordwood cannot match.
+	AllowUnmatchedACLs bool
 }
 
 // Plan describes what a mirror will copy.
@@ -95,7 +97,7 @@ func (l *Link) Create(ctx context.Context, opt CreateOptions) (*Plan, error) {
 		c.warn("the topics that are already mirrored keep their names, replication factors and commit rules")
 	}
 	l.State.Spec = opt.Spec
-	if err := c.check(ctx, opt.User); err != nil {
+	if err := c.check(ctx, opt); err != nil {
 		return nil, err
 	}
 	slices.Sort(c.plan.Warnings)
@@ -110,7 +112,7 @@ func (l *Link) Create(ctx context.Context, opt CreateOptions) (*Plan, error) {
 	return &c.plan, nil
 }
 
-func (c *checker) check(ctx context.Context, user string) error {
+func (c *checker) check(ctx context.Context, opt CreateOptions) error {
 	warnings, err := checkSource(ctx, c.Source)
 	if err != nil {
 		return err
@@ -137,10 +139,12 @@ func (c *checker) check(ctx context.Context, user string) error {
 		c.problem(fmt.Errorf("source: %w", err))
 	}
 	c.problem(c.checkSourcePermissions(ctx, slices.Sorted(maps.Keys(source))))
-	c.checkTargetPermissions(ctx, user, groups)
-	c.checkAccess(ctx, names, groups)
+	c.checkTargetPermissions(ctx, opt.User, groups)
+	c.checkAccess(ctx, names, groups, opt.AllowUnmatchedACLs)
+	c.checkExpiry(ctx, source)
 	c.checkClients(ctx)
-	c.plan.Warnings = slices.Concat(c.plan.Warnings, c.hiddenWarnings(ctx), c.reservedWarnings(ctx))
+	c.plan.Warnings = slices.Concat(c.plan.Warnings, c.hiddenWarnings(ctx), c.reservedWarnings(ctx),
+		logcopy.SecretsWarnings(c.plan.ClusterID, names[metadata.SchemasTopic] != ""))
 	return ctx.Err()
 }
 
@@ -196,13 +200,17 @@ func (c *checker) checkTopics(ctx context.Context, topics []logcopy.Topic) error
 }
 
 // checkAccess examines the ACLs and quotas.
-func (c *checker) checkAccess(ctx context.Context, topics map[string]string, groups []string) {
+func (c *checker) checkAccess(ctx context.Context, topics map[string]string, groups []string, allowUnmatched bool) {
 	if logcopy.ACLScope(c.State.Spec.ACLs) != logcopy.ACLsNone {
 		acls, omitted, err := c.planACLs(ctx, topics, groups)
-		c.problem(err)
-		c.plan.ACLs, c.plan.Warnings = len(acls), append(c.plan.Warnings, omitted...)
+		unmatched, refused := judgeUnmatched(acls, allowUnmatched)
+		c.problem(append(refused, err)...)
+		c.plan.ACLs, c.plan.Warnings = len(acls), slices.Concat(c.plan.Warnings, omitted, unmatched)
 	}
-	quotas, err := c.Source.Quotas(ctx)
+	quotas, unsupported, err := c.Source.SplitQuotas(ctx)
+	for _, entity := range unsupported {
+		c.warn("the quotas of %s are not copied: %s", entity, logcopy.UnsupportedEntity)
+	}
 	if c.State.Spec.Quotas && err != nil {
 		c.problem(fmt.Errorf("read the source's quotas: %w", err))
 	} else if errors.Is(err, logcopy.ErrNoQuotaAPI) {

@@ -146,8 +146,10 @@ func (c *copier) createTopic(ctx context.Context, t logcopy.Topic, configs logco
 	if err == nil {
 		err = c.Target.CreateImport(ctx, n)
 	}
-	if err == nil && slices.Contains(notes, logcopy.NotTiered) {
-		c.opt.Log("%s: %s", n.Name, logcopy.NotTiered)
+	for _, note := range append(configs.BucketWarnings(n.Configs), logcopy.NotTiered) {
+		if err == nil && slices.Contains(notes, note) {
+			c.opt.Log("%s: %s", n.Name, note)
+		}
 	}
 	var created map[string]metadata.ImportRef
 	if err == nil {
@@ -188,6 +190,7 @@ func (l *Link) planTopic(ctx context.Context, t logcopy.Topic, configs logcopy.C
 	if lacksStore {
 		notes = append(notes, logcopy.NotTiered)
 	}
+	notes = append(notes, configs.BucketWarnings(n.Configs)...)
 	_, err = l.Target.ValidateImport(ctx, n)
 	return n, notes, err
 }

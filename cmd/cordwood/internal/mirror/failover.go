@@ -24,7 +24,7 @@ type FailoverResult struct {
 	Problems      []string `json:"problems"`
 	// Partitions lists those that were behind, stopped or unreachable, or had an open transaction.
 	Partitions []FailedOverPartition `json:"partitions"`
-	// Warnings describe what this cluster has lost of its own copy.
+	// Warnings describe what this cluster has lost of its own copy, or may delete now, and the copied ACLs without effect.
 	Warnings []string `json:"warnings,omitempty"`
 }
 
@@ -63,6 +63,10 @@ func (l *Link) Failover(ctx context.Context, topics []string, dryRun bool) (*Fai
 	result.DryRun = dryRun
 	if err := step(ctx, func(ctx context.Context) error { return l.handleLocalLoss(ctx, result) }); err != nil {
 		result.warn("if this cluster has lost copied records, groups may be ahead of their logs: %v", err)
+	}
+	result.Warnings = append(result.Warnings, l.ExpiryWarnings(ctx, names)...)
+	for _, acl := range logcopy.Unmatched(l.State.ACLs) {
+		result.warn("%s", logcopy.UnmatchedWarning(acl))
 	}
 	if len(claimed) > 0 {
 		err = l.Target.Promote(ctx, claimed)

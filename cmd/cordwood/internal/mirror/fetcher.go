@@ -223,7 +223,8 @@ func (c *copier) fetch(ctx context.Context, partitions []*partition, wait time.D
 	}
 	if len(transfers) == 0 {
 		for _, p := range unserved {
-			p.fail("source", fmt.Errorf("it returns no records at offset %d, below its high watermark", p.position().Offset), now)
+			err := fmt.Errorf("it returns no records at offset %d, below its high watermark%s", p.position().Offset, c.Source.NoRecordsHint())
+			p.fail("source", err, now)
 		}
 	}
 	c.mu.Unlock()

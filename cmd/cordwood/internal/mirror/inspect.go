@@ -101,7 +101,7 @@ func (l *Link) inspectLogs(ctx context.Context, i *inspection, names []string) {
 		case !valid && stored.SourceEpoch != record.NoEpoch:
 			i.blockLasting("%s has diverged from its source", p)
 		case end != sourceEnds[n].Offset:
-			i.block("%s ends at offset %d, and its source at %d", p, end, sourceEnds[n].Offset)
+			i.block("%s ends at offset %d, and its source at %d%s", p, end, sourceEnds[n].Offset, l.Source.NoRecordsHint())
 		case sourceStable[n].Offset < end:
 			i.block("%s: the source has an open transaction from offset %d on", p, sourceStable[n].Offset)
 		case stable[n].Offset < end && stable[n].Offset >= sourceStarts[n].Offset:

@@ -29,6 +29,11 @@ type Item struct {
 // Unexplained reports whether the item differs, or nothing is known about it.
 func (i *Item) Unexplained() bool { return i.Verdict == VerdictDifferent || i.Verdict == VerdictFailed }
 
+// unsupported reports whether the item is something that Cordwood cannot have, so that no copier will remove the difference.
+func (i *Item) unsupported() bool {
+	return i.Detail == logcopy.UnmatchedDetail || i.Detail == logcopy.UnsupportedEntity
+}
+
 // inventory collects items.
 type inventory struct {
 	*Link
@@ -142,6 +147,9 @@ func (v *inventory) addTopicConfigs(topic string, source, target logcopy.Configs
 	}
 	if source.Tiered() && !target.Tiered() {
 		v.add("config", topic+"/"+metadata.SettingRemoteStorage, VerdictNotComparable, "it is tiered only in the source")
+	}
+	for _, warning := range source.BucketWarnings(target.Values) {
+		v.add("config", topic+"/"+metadata.SettingRemoteStorage, VerdictNotComparable, "%s", warning)
 	}
 	if adjustment := source.Adjustment(); adjustment != "" {
 		v.add("config", topic+"/"+metadata.SettingSegmentBytes, VerdictNotComparable, "%s", adjustment)

@@ -115,6 +115,8 @@ func (v *inventory) addACLs(ctx context.Context, source []access.Rule, selects f
 			v.add("acl", acl.String(), VerdictLeftOut, "by --acls none")
 		case uncovered != "":
 			v.add("acl", acl.String(), VerdictDifferent, "it does not cover the renamed topic %s: add it there with cordwood acl add", uncovered)
+		case access.UserOf(acl.Principal) == "" && (!namesTopic || selects(acl.Name)):
+			v.add("acl", acl.String(), VerdictDifferent, "%s", logcopy.UnmatchedDetail)
 		case allIn([]access.Rule{local}, have):
 			v.add("acl", acl.String(), VerdictEqual, "")
 		case namesTopic && !selects(acl.Name):
@@ -204,7 +206,7 @@ func (v *inventory) addUsers(ctx context.Context, acls []access.Rule) {
 	if err == nil && versions.Supports(kmsg.DescribeUserSCRAMCredentials) {
 		there, err = v.Source.Accounts(ctx)
 	} else if err == nil {
-		v.add("user", "", VerdictNotComparable, "Kafka before 2.7 cannot list its users, so only those with ACLs are known")
+		v.add("user", "", VerdictNotComparable, "like Kafka before 2.7, the source cannot list its users, so only those with ACLs are known")
 	}
 	here, targetErr := v.Target.Accounts(ctx)
 	if err := cmp.Or(err, targetErr); err != nil {
@@ -243,7 +245,10 @@ func (v *inventory) addUsers(ctx context.Context, acls []access.Rule) {
 }
 
 func (v *inventory) addQuotas(ctx context.Context) {
-	source, err := v.Source.Quotas(ctx)
+	source, unsupported, err := v.Source.SplitQuotas(ctx)
+	for _, entity := range unsupported {
+		v.add("quota", entity, VerdictDifferent, "%s", logcopy.UnsupportedEntity)
+	}
 	if errors.Is(err, logcopy.ErrNoQuotaAPI) {
 		v.add("quota", "", VerdictNotComparable, "%v", err)
 		return
@@ -307,7 +312,7 @@ func (l *Link) missingACLs(ctx context.Context) (warnings []string) {
 	v := &inventory{Link: l}
 	v.addACLs(ctx, acls, selects)
 	for _, item := range v.items {
-		if item.Unexplained() {
+		if item.Unexplained() && !item.unsupported() { // checkLosses reports the others
 			warnings = append(warnings, fmt.Sprintf("ACL %s: %s", item.Name, item.Detail))
 		}
 	}

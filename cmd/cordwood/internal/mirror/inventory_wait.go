@@ -42,7 +42,7 @@ func (l *Link) AwaitSettings(ctx context.Context, meter *logcopy.Meter) error {
 		if l.State.Spec.Quotas {
 			v.addQuotas(ctx)
 		}
-		return slices.ContainsFunc(v.items, func(i Item) bool { return i.Verdict == VerdictDifferent })
+		return slices.ContainsFunc(v.items, func(i Item) bool { return i.Verdict == VerdictDifferent && !i.unsupported() })
 	})
 }
 

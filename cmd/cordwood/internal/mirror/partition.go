@@ -26,8 +26,9 @@ type topic struct {
 	partitions []*partition
 	closed     bool // promoted or deleted
 
-	configured      bool // the next three are known
+	configured      bool // the next four are known
 	compacted       bool
+	harmlessGaps    bool // see logcopy.Configs.GapsShowCompaction
 	deleteRetention time.Duration
 	repartition     bool // of Kafka Streams, which deletes its records as soon as it has processed them
 
@@ -159,7 +160,8 @@ func (p *partition) fetched(f *logcopy.Fetched, began, now time.Time) (chunk log
 	if hasGap {
 		p.topic.uncomparedAt = later(p.topic.uncomparedAt, now)
 	}
-	if chunk.Compacted && !p.syncedAt.IsZero() { // the cleaner has overtaken it, under configs that the copier may never have seen
+	overtakenByCleaner := chunk.Compacted && !p.topic.harmlessGaps && !p.syncedAt.IsZero()
+	if overtakenByCleaner { // under configs that the copier may never have seen
 		p.topic.requireComparison(now)
 	}
 	if hasGap && p.mayBeStale(now) && !p.topic.compare {

@@ -26,6 +26,9 @@ type PromoteOptions struct {
 	Hold time.Duration
 	// Holding is called once every node has applied the hold.
 	Holding func(until time.Time)
+
+	AllowExpired       bool // accept records that retention may delete at once
+	AllowUnmatchedACLs bool // accept a DENY whose principal Cordwood cannot match
 }
 
 // Promotion is the result of Promote.
@@ -50,6 +53,12 @@ func (e *BlockedError) Unwrap() error { return logcopy.ErrRefused }
 // Promote makes topics writable, all or none, once the source is idle and everything has been copied.
 func (l *Link) Promote(ctx context.Context, opt PromoteOptions) (*Promotion, error) {
 	h, err := l.currentHold(ctx, opt.Topics)
+	if err == nil {
+		// A refusal must come before the clients move. Other errors are left to the checks that follow.
+		if _, lossErr := l.checkLosses(ctx, opt, time.Now().Add(opt.Hold)); errors.As(lossErr, new(*BlockedError)) {
+			err = lossErr
+		}
+	}
 	if err == nil && opt.Hold > 0 {
 		h, err = l.startHold(ctx, opt, h)
 	}
@@ -93,7 +102,11 @@ func (l *Link) promote(ctx context.Context, opt PromoteOptions) (*Promotion, err
 	if err != nil {
 		return nil, err
 	}
-	warnings = slices.Concat(warnings, unproven, differing, l.hiddenWarnings(ctx), l.reservedWarnings(ctx), settled.offsetWarnings())
+	losses, err := l.checkLosses(ctx, opt, time.Now())
+	if err != nil {
+		return nil, err
+	}
+	warnings = slices.Concat(warnings, unproven, differing, losses, l.hiddenWarnings(ctx), l.reservedWarnings(ctx), settled.offsetWarnings())
 	result := &Promotion{Topics: append([]string{}, settled.names...), DryRun: opt.DryRun, Groups: len(groupsOf(settled.offsets)),
 		Warnings: append([]string{}, slices.Concat(warnings, problemTexts(settled.warnings))...)}
 	if opt.DryRun || len(settled.names) == 0 {
@@ -174,8 +187,8 @@ func (l *Link) finishCopy(ctx context.Context, settled *inspection) (warnings []
 	if err != nil {
 		return nil, err
 	}
-	err = errors.Join(l.copyACLs(ctx, l.State.Epoch, groupsOf(settled.offsets)), l.copyQuotas(ctx),
-		l.raiseLogStarts(ctx, settled.logStarts(l)))
+	_, err = l.copyACLs(ctx, l.State.Epoch, groupsOf(settled.offsets))
+	err = errors.Join(err, l.copyQuotas(ctx), l.raiseLogStarts(ctx, settled.logStarts(l)))
 	if err != nil {
 		return nil, err
 	}

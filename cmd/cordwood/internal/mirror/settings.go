@@ -7,7 +7,6 @@ import (
 	"maps"
 	"math"
 	"slices"
-	"strconv"
 	"strings"
 	"time"
 
@@ -27,7 +26,10 @@ func (c *copier) configure(ctx context.Context, source map[string]logcopy.Topic,
 		var accessErr error
 		var unsettled findings
 		unsettled.add(step(ctx, func(ctx context.Context) error {
-			accessErr = c.copyACLs(ctx, c.epoch, c.offsets.groups)
+			var copied []access.Rule
+			if copied, accessErr = c.copyACLs(ctx, c.epoch, c.offsets.groups); accessErr == nil {
+				c.warnUnmatched(copied)
+			}
 			return errors.Join(accessErr, c.copyQuotas(ctx))
 		}))
 		unsettled.add(step(ctx, func(ctx context.Context) (err error) {
@@ -57,7 +59,8 @@ func (t *topic) configure(name string, source map[string]string) {
 		return
 	}
 	t.configured, t.deleteRetention = true, deleteRetentionOf(source)
-	t.compacted = logcopy.Configs{Values: source}.Compacted()
+	configs := logcopy.Configs{Values: source}
+	t.compacted, t.harmlessGaps = configs.Compacted(), !configs.GapsShowCompaction()
 	// Without retention, only DeleteRecords moves its log start offset.
 	t.repartition = strings.HasSuffix(name, "-repartition") && source[metadata.SettingRetentionMS] == "-1" &&
 		source[metadata.SettingRetentionBytes] == "-1"
@@ -65,7 +68,7 @@ func (t *topic) configure(name string, source map[string]string) {
 
 // deleteRetentionOf returns 0, the strictest, if the configs lack delete.retention.ms.
 func deleteRetentionOf(configs map[string]string) time.Duration {
-	ms, _ := strconv.ParseInt(configs[metadata.SettingDeleteRetentionMS], 10, 64)
+	ms, _ := logcopy.Configs{Values: configs}.DeleteRetentionMS()
 	return time.Duration(min(ms, math.MaxInt64/int64(time.Millisecond))) * time.Millisecond
 }
 
@@ -135,10 +138,11 @@ func (l *Link) planACLs(ctx context.Context, topics map[string]string, groups []
 	return logcopy.ACLScope(l.State.Spec.ACLs).Select(source, topics, groups)
 }
 
-// copyACLs makes the mirror's ACLs follow the source's, as the copier of an epoch. groups are those with offsets in its topics.
-func (l *Link) copyACLs(ctx context.Context, epoch uint64, groups []string) error {
+// copyACLs makes the mirror's ACLs follow the source's, as the copier of an epoch, and returns them. groups are those with offsets in its
+// topics.
+func (l *Link) copyACLs(ctx context.Context, epoch uint64, groups []string) ([]access.Rule, error) {
 	if logcopy.ACLScope(l.State.Spec.ACLs) == logcopy.ACLsNone {
-		return nil
+		return nil, nil
 	}
 	groups = slices.Clone(groups)
 	for _, acl := range l.State.ACLs { // a group keeps its ACLs while its offsets cannot be read
@@ -148,17 +152,17 @@ func (l *Link) copyACLs(ctx context.Context, epoch uint64, groups []string) erro
 	}
 	wanted, _, err := l.planACLs(ctx, l.localNames(), groups)
 	if err != nil || len(wanted)+len(l.State.ACLs) == 0 {
-		return err
+		return nil, err
 	}
 	have, err := l.Target.AccessRules(ctx, client.AnyRule())
 	if err != nil {
-		return err
+		return nil, err
 	}
 	if slices.SortFunc(have, access.Compare); allIn(wanted, have) && allIn(l.State.ACLs, wanted) {
-		return nil
+		return wanted, nil
 	}
 	_, err = l.Change(ctx, client.MirrorRequest{Update: &metadata.UpdateMirror{Name: l.Name, Epoch: epoch, ACLs: &wanted}})
-	return err
+	return wanted, err
 }
 
 // allIn reports whether a sorted list has all of the given ACLs.

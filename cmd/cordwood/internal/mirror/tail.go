@@ -54,7 +54,7 @@ func (l *Link) compareTail(ctx context.Context, t tail) error {
 			return err
 		case original == nil:
 			return errTailRemoved
-		case *original != *copied:
+		case original.content != copied.content, original.marker != copied.marker, !original.time.matches(copied.time, l.fromRedpanda()):
 			return logcopy.ErrDiverged
 		case !copied.marker:
 			return nil
@@ -73,6 +73,7 @@ func nextProbe(back int64) int64 {
 // recordID identifies the content of a record, or the outcome of a transaction.
 type recordID struct {
 	content digest
+	time    recordTime
 	marker  bool
 }
 
@@ -87,17 +88,18 @@ func recordAt(ctx context.Context, conn *logcopy.Conn, p logcopy.Partition, offs
 		return nil, f.Err
 	}
 	if f.Chunk.End == offset {
-		return nil, fmt.Errorf("it returns no records at offset %d", offset)
+		return nil, fmt.Errorf("it returns no records at offset %d%s", offset, conn.NoRecordsHint())
 	}
 	var r record.RecordReader
 	for h, batch := range f.Chunk.All() {
+		var times batchTimes
 		for ok := r.Reset(&h, batch) == nil; ok && r.Next(); {
-			switch {
+			switch at := times.of(&h, &r.Record); {
 			case r.Record.Offset != offset:
 			case h.IsControl():
 				return &recordID{content: digestOf(r.Record.Key), marker: true}, nil
 			default:
-				return &recordID{content: digestOf(appendContent(nil, &r.Record))}, nil
+				return &recordID{content: digestOf(appendContent(nil, &r.Record)), time: at}, nil
 			}
 		}
 		if r.Err() != nil { // batches are copied without being decoded, so a producer's malformed one must not block the copy

@@ -179,7 +179,8 @@ func (l *Link) planComparisons(ctx context.Context, p *topicPair) error {
 	}
 	p.ByKey = sourceCompacts || targetCompacts
 	for n := range p.Partitions {
-		c := &comparison{PartitionComparison: &p.Partitions[n], source: sources[n], target: targets[n], byKey: p.ByKey, promoted: p.Promoted}
+		c := &comparison{PartitionComparison: &p.Partitions[n], source: sources[n], target: targets[n], byKey: p.ByKey, promoted: p.Promoted,
+			fromRedpanda: l.fromRedpanda()}
 		if p.Promoted {
 			if c.target.end, err = l.Target.EpochStart(ctx, c.target.partition, l.State.Imports[p.Name].PromotionEpochs[n]); err != nil {
 				return fmt.Errorf("find the point of promotion of %s: %w", c.target.partition, err)

@@ -22,6 +22,7 @@ type comparison struct {
 	*PartitionComparison
 	source, target  *comparedLog
 	byKey, promoted bool
+	fromRedpanda    bool
 	meter           *logcopy.Meter
 	metered         int64 // offsets below this count as progress
 }
@@ -160,7 +161,7 @@ func (c *comparison) merge(ctx context.Context, visit func(e *entry, only *compa
 			s, err = nil, visit(s, c.source)
 		case s == nil || t.offset < s.offset:
 			t, err = nil, visit(t, c.target)
-		case bytes.Equal(s.content, t.content):
+		case bytes.Equal(s.content, t.content) && s.time.matches(t.time, c.fromRedpanda):
 			s, t, err = nil, nil, visit(s, nil)
 		case c.byKey:
 			return differs("the records at offset %d differ", s.offset)
@@ -176,7 +177,8 @@ func (c *comparison) merge(ctx context.Context, visit func(e *entry, only *compa
 // entry is the unit of a comparison: a batch, or a committed record if it is by key.
 type entry struct {
 	offset, end int64
-	content     []byte // all that must be equal
+	content     []byte // all that must be equal, but for the time of a record
+	time        recordTime
 	key         []byte
 	tombstone   bool
 }
@@ -225,9 +227,11 @@ func chunkEntries(chunk *logcopy.Chunk, byKey bool, r *record.RecordReader) iter
 				}
 				continue
 			}
+			var times batchTimes
 			for ok := r.Reset(&h, batch) == nil; ok && r.Next(); {
 				x := &r.Record
-				e = entry{offset: x.Offset, end: x.Offset + 1, content: appendContent(e.content[:0], x), key: x.Key, tombstone: x.Value == nil}
+				e = entry{offset: x.Offset, end: x.Offset + 1, content: appendContent(e.content[:0], x), key: x.Key, tombstone: x.Value == nil,
+					time: times.of(&h, x)}
 				if !yield(&e) {
 					return
 				}
@@ -239,7 +243,7 @@ func chunkEntries(chunk *logcopy.Chunk, byKey bool, r *record.RecordReader) iter
 	}
 }
 
-// appendContent encodes a record independently of its batch, which compaction rewrites.
+// appendContent encodes a record without its timestamp, and independently of its batch, which compaction rewrites.
 func appendContent(dst []byte, r *record.Record) []byte {
 	field := func(b []byte) {
 		size := int64(len(b))
@@ -248,7 +252,6 @@ func appendContent(dst []byte, r *record.Record) []byte {
 		}
 		dst = append(binary.AppendVarint(dst, size), b...)
 	}
-	dst = binary.AppendVarint(dst, r.Timestamp)
 	field(r.Key)
 	field(r.Value)
 	for key, value := range r.EachHeader {
