@@ -30,6 +30,9 @@ const (
 	FirstRecord // the first with a timestamp; the offset is -1 if there is none
 )
 
+// firstRecordMillis limits a search that may need the object store. Later requests wait behind it, even if its caller has given up.
+const firstRecordMillis = 5000
+
 // Listed is an item of ListOffsets.
 type Listed struct {
 	Item
@@ -53,6 +56,9 @@ func (c *Conn) ListOffsets(ctx context.Context, partitions []Partition, bound Bo
 		req := kmsg.NewPtrListOffsetsRequest()
 		if req.ReplicaID = -1; bound == LastStable {
 			req.IsolationLevel = 1
+		}
+		if bound == FirstRecord {
+			req.TimeoutMillis = firstRecordMillis
 		}
 		for first, items := range b.byTopic() {
 			t := kmsg.ListOffsetsRequestTopic{Topic: first.Topic}
