@@ -141,6 +141,9 @@ func (s *standIn) readsFromStart(topic string) (n int) {
 func (s *standIn) asSource() *e2e.Endpoint { return e2e.At(s.t, s.from.address.String()) }
 
 func (s *standIn) respond(req kmsg.Request, forward func() kmsg.Response) kmsg.Response {
+	if fetch, ok := req.(*kmsg.FetchRequest); ok {
+		s.countStarts(fetch)
+	}
 	resp := forward()
 	s.mu.Lock()
 	defer s.mu.Unlock()
@@ -154,7 +157,7 @@ func (s *standIn) respond(req kmsg.Request, forward func() kmsg.Response) kmsg.R
 			}
 		}
 	case *kmsg.FetchResponse:
-		s.editFetch(req.(*kmsg.FetchRequest), resp)
+		s.editFetch(resp)
 	case *kmsg.DescribeACLsResponse: // never SECURITY_DISABLED
 		resp.ErrorCode, resp.Resources = 0, nil
 		for _, acl := range s.sourceACLs {
@@ -200,22 +203,26 @@ func (s *standIn) describe(topic string) (configs []kmsg.DescribeConfigsResponse
 	return configs
 }
 
-func (s *standIn) editFetch(req *kmsg.FetchRequest, resp *kmsg.FetchResponse) {
-	nameOf := func(name string, id [16]byte) string {
-		if name != "" {
-			return name
-		}
-		return s.fake.TopicIDInfo(id).Topic
+func (s *standIn) nameOf(name string, id [16]byte) string {
+	if name != "" {
+		return name
 	}
+	return s.fake.TopicIDInfo(id).Topic
+}
+
+func (s *standIn) countStarts(req *kmsg.FetchRequest) {
 	for _, t := range req.Topics {
 		if t.Partitions[0].FetchOffset == 0 {
-			s.starts[nameOf(t.Topic, t.TopicID)]++
+			s.locked(func() { s.starts[s.nameOf(t.Topic, t.TopicID)]++ })
 		}
 	}
+}
+
+func (s *standIn) editFetch(resp *kmsg.FetchResponse) {
 	for _, t := range resp.Topics {
 		for i := range t.Partitions {
 			p := &t.Partitions[i]
-			p.RecordBatches = s.withoutRecords(p.RecordBatches, s.removed[nameOf(t.Topic, t.TopicID)])
+			p.RecordBatches = s.withoutRecords(p.RecordBatches, s.removed[s.nameOf(t.Topic, t.TopicID)])
 		}
 	}
 }

@@ -225,23 +225,23 @@ func TestRedpandaFencesAreNoCompaction(t *testing.T) {
 	s.promote("")
 	require.Equal(t, []string{"0:1", "1:1", "3:first", "6:second"}, s.target.CommittedValues("t"))
 
-	// Tombstones stay forever, so a gap in a compacted topic stops no mirror, and makes no backup read it twice.
+	// Tombstones stay forever, so a gap in a compacted topic makes no backup read it twice, and stops no mirror.
+	c.stop()
 	s.create("compacted", "cleanup.policy=compact")
 	for _, key := range []string{"a", "b", "c"} { // a backup needs two fetches
 		s.write("compacted", time.Now(), key+"="+strings.Repeat("1", 900<<10))
 	}
-	s.awaitEnd("compacted")
-	before = s.readsFromStart("compacted")
 	s.appendUnfetchable("compacted")
-	s.write("compacted", time.Now(), "b=1")
-	e2e.AwaitEqual(t, true, func() bool { return s.readsFromStart("compacted") > before })
+	s.write("compacted", time.Now(), "d=1")
+	s.asSource().CLIf("backup create %s --topics compacted", t.TempDir()).RequireExit(0)
+	require.Equal(t, 1, s.readsFromStart("compacted"))
+	s.run("")
+	s.awaitEnd("compacted")
+	s.appendUnfetchable("compacted")
+	s.write("compacted", time.Now(), "e=1")
 	s.awaitEnd("compacted")
 	require.Nil(t, s.partition("compacted", 0).Stop)
 	require.False(t, s.state().Topics["compacted"].Compare)
-	c.stop()
-	before = s.readsFromStart("compacted")
-	s.asSource().CLIf("backup create %s --topics compacted", t.TempDir()).RequireExit(0)
-	require.Equal(t, before+1, s.readsFromStart("compacted"))
 }
 
 func TestRedpandaLogThatEndsInAPlaceholderIsExplained(t *testing.T) {
