@@ -169,6 +169,9 @@ func (e *exporter) topicConfigs(t logcopy.Topic, configs logcopy.Configs) settin
 	if adjustment := configs.Adjustment(); adjustment != "" {
 		e.app.Note("topic %s: %s", t.Name, adjustment)
 	}
+	for _, warning := range configs.BucketWarnings(values) {
+		e.app.Note("topic %s: %s", t.Name, warning)
+	}
 	// Kafka accepts a minimum above the replication factor, and Cordwood does not.
 	if minISR, _ := strconv.Atoi(values[metadata.SettingMinISR]); minISR > int(t.Replication) {
 		e.app.Note("topic %s: %s=%d is lowered to the replication factor", t.Name, metadata.SettingMinISR, minISR)
@@ -201,6 +204,14 @@ func (e *exporter) findHiddenTopics(ctx context.Context) error {
 var notInVariable = regexp.MustCompile(`[^A-Z0-9]`)
 
 func (e *exporter) readUsers(ctx context.Context) error {
+	versions, err := e.conn.Versions(ctx)
+	if err != nil {
+		return err
+	}
+	if !versions.Supports(kmsg.DescribeUserSCRAMCredentials) {
+		e.lacks("users: the cluster cannot list them")
+		return nil
+	}
 	accounts, err := e.conn.Accounts(ctx)
 	slices.SortFunc(accounts, func(a, b client.Account) int { return cmp.Compare(a.Name, b.Name) })
 	e.file.Users = map[string]*user{}
@@ -225,6 +236,11 @@ func (e *exporter) readACLs(ctx context.Context) error {
 	if errors.Is(err, kerr.SecurityDisabled) {
 		e.unrestricted = true
 		return nil
+	}
+	if err == nil && len(rules) == 0 { // Redpanda responds so without authorization. With it, only a super user could have listed them
+		id, err := e.conn.ClusterID(ctx)
+		e.unrestricted = logcopy.IsRedpanda(id)
+		return err
 	}
 	entries := map[access.Rule]*acl{}
 	for _, r := range rules {
@@ -258,7 +274,10 @@ func entryOf(r access.Rule) *acl {
 }
 
 func (e *exporter) readQuotas(ctx context.Context) error {
-	all, err := e.conn.Quotas(ctx)
+	all, unsupported, err := e.conn.SplitQuotas(ctx)
+	for _, entity := range unsupported {
+		e.lacks("the quotas of %s: %s", entity, logcopy.UnsupportedEntity)
+	}
 	if errors.Is(err, logcopy.ErrNoQuotaAPI) {
 		e.lacks("quotas: %v", err)
 		return nil
