@@ -253,7 +253,7 @@ func samples(level int32) []Command {
 			&CreateTopics{Topics: []NewTopic{{ID: record.TopicID{1, 2, 3}, Name: "t", Configs: protected, Assignment: [][]int32{{1}}}}},
 			&AlterTopicConfigs{Topics: []TopicConfigChange{{Topic: record.TopicID{1, 2, 3}, Set: protected}}},
 		}
-	case ShareGroupsLevel, TierProtectionLevel:
+	case ShareGroupsLevel:
 		return nil
 	case AcksLevel:
 		return []Command{&BeginElection{Elections: []ElectionStart{{

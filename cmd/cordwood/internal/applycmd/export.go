@@ -159,7 +159,8 @@ func (e *exporter) topicConfigs(t logcopy.Topic, configs logcopy.Configs) settin
 	values, ignored := configs.Portable(defaults)
 	for name, text := range configs.Values {
 		ownTiering := isTiering(name) && (slices.Contains(configs.Overrides, name) || configs.Tiered() && text != defaults[name])
-		if ownTiering || slices.Contains(guaranteeConfigs, name) {
+		ownRacks := name == metadata.SettingLeaderRacks && slices.Contains(configs.Overrides, name)
+		if ownTiering || ownRacks || slices.Contains(guaranteeConfigs, name) {
 			values[name] = text
 		}
 	}

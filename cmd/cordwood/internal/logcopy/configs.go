@@ -129,6 +129,7 @@ func (c Configs) Portable(defaults map[string]string) (configs map[string]string
 		value, explicit := c.Values[name], slices.Contains(c.Overrides, name)
 		switch {
 		case name == metadata.SettingLeaderThrottled || name == metadata.SettingFollowerThrottled: // they name the source's nodes
+		case name == metadata.SettingLeaderRacks: // it names the source's racks
 		case name == metadata.SettingSchemaRegistry: // a copy may lack ids that its source has allocated, so it starts read-only
 		case known && setting.Tiering && c.Tiered(): // see CreationConfigs
 		case !known || !setting.Honoured || setting.Tiering:
