@@ -11,7 +11,7 @@ import (
 
 // Go exits with 2 after a panic or a fatal error of the runtime.
 func TestSystemdUnitsRestartAfterAPanic(t *testing.T) {
-	for _, file := range []string{"cordwood.service", "../docs/reference/mirrors.md"} {
+	for _, file := range []string{"cordwood.service", "../docs/operate/migrate.md"} {
 		text, err := os.ReadFile(file)
 		require.NoError(t, err)
 		require.Contains(t, string(text), "\nRestart=on-failure\n", file)

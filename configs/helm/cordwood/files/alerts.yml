@@ -337,28 +337,28 @@ groups:
         labels: { severity: critical }
         annotations:
           summary: "The copier of mirror {{ $labels.mirror }} has not reported for {{ $value | humanizeDuration }}."
-          runbook_url: http://localhost:8081/docs.html?page=mirror-status#silent-copier
+          runbook_url: http://localhost:8081/docs.html?page=runbooks#silent-copier
       - alert: CordwoodMirrorStopped
         expr: max by (job, namespace, cluster, mirror) (cordwood_mirror_stopped_partitions > 0)
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: "Partitions of mirror {{ $labels.mirror }} that wait for an operator: {{ $value }}."
-          runbook_url: http://localhost:8081/docs.html?page=mirror-status#stopped-partitions
+          runbook_url: http://localhost:8081/docs.html?page=migrate#stopped-partitions
       - alert: CordwoodMirrorProblems
         expr: max by (job, namespace, cluster, mirror) (cordwood_mirror_problems > 0 unless cordwood_mirror_report_age_seconds > 60)
         for: 10m
         labels: { severity: warning }
         annotations:
           summary: "Problems that the copier of mirror {{ $labels.mirror }} reports: {{ $value }}."
-          runbook_url: http://localhost:8081/docs.html?page=mirror-status#copier-problems
+          runbook_url: http://localhost:8081/docs.html?page=runbooks#copier-problems
       - alert: CordwoodMirrorBehind
         expr: max by (job, namespace, cluster, mirror) (cordwood_mirror_lag_seconds > 300 unless cordwood_mirror_report_age_seconds > 60)
         for: 5m
         labels: { severity: warning }
         annotations:
           summary: "Mirror {{ $labels.mirror }} is {{ $value | humanizeDuration }} behind its source."
-          runbook_url: http://localhost:8081/docs.html?page=mirror-status#mirror-behind
+          runbook_url: http://localhost:8081/docs.html?page=runbooks#mirror-behind
       - alert: CordwoodMirrorOffsetsHeld
         expr: |
           max by (job, namespace, cluster, mirror) (
@@ -368,14 +368,14 @@ groups:
         labels: { severity: warning }
         annotations:
           summary: "The group offsets of mirror {{ $labels.mirror }} have waited for {{ $value | humanizeDuration }}."
-          runbook_url: http://localhost:8081/docs.html?page=mirror-status#group-offsets-held-back
+          runbook_url: http://localhost:8081/docs.html?page=runbooks#group-offsets-held-back
       - alert: CordwoodMirrorStranded
         expr: max by (job, namespace, cluster, mirror) (cordwood_mirror_stranded_offsets > 0)
         for: 1m
         labels: { severity: warning }
         annotations:
           summary: "Offsets that the source of mirror {{ $labels.mirror }} received after promotion: {{ $value }}."
-          runbook_url: http://localhost:8081/docs.html?page=mirror-status#stranded-offsets
+          runbook_url: http://localhost:8081/docs.html?page=runbooks#stranded-offsets
 
   - name: cordwood-racks
     rules:
