@@ -52,6 +52,7 @@ type schemasTopic struct{ *Broker }
 func (s schemasTopic) Local() registry.TopicInfo {
 	image := s.controller.Image()
 	info := registry.TopicInfo{Unwritable: metadata.CheckLevel(image.Level(), metadata.RegistryLevel)}
+	info.NoRedpandaRules = metadata.CheckLevel(image.Level(), metadata.RedpandaRegistryLevel)
 	t := image.Topic(metadata.SchemasTopic)
 	if t == nil {
 		return info

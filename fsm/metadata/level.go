@@ -103,6 +103,10 @@ const KeyOrderLevel int32 = 21
 // LeaderRacksLevel adds the config leader.racks, a change of which reorders replicas, and OrderByRacks of new partitions.
 const LeaderRacksLevel int32 = 21
 
+// RedpandaRegistryLevel makes the schema registry read the records of Redpanda's by its rules. A node at a lower metadata level would
+// serve other schemas under the same ids. It changes no command.
+const RedpandaRegistryLevel int32 = 21
+
 // NeedsLevel is the lowest finalised metadata level at which a command may be proposed: a node of a lower one could not apply it.
 func NeedsLevel(cmd Command) int32 {
 	need := MinLevel

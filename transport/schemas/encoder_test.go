@@ -67,7 +67,10 @@ func TestAvroSurvivesARoundTripInBothForms(t *testing.T) {
 		"optional":           {`["null",` + instant + `]`, "\x02\x00", `0`, `"1970-01-01T00:00:00.000Z"`},
 		"union of records":   {twoRecords, "\x02", `{}`, `{"shop.B":{}}`},
 		"map like a wrapper": {`["null",{"type":"map","values":"int"}]`, "\x02\x02\x06map\x02\x00", `{"map":1}`, `{"map":{"map":1}}`},
-		"recursion":          {`["null","R"]`, "\x02\x00", `{"n":null}`, `{"n":null}`},
+		"name before its definition": {
+			`{"type":"record","name":"Pair","fields":[{"name":"a","type":"E"},{"name":"b","type":{"type":"enum","name":"E","symbols":["X"]}}]}`,
+			"\x00\x00", `{"a":"X","b":"X"}`, `{"a":"X","b":"X"}`},
+		"recursion": {`["null","R"]`, "\x02\x00", `{"n":null}`, `{"n":null}`},
 	} {
 		t.Run(name, func(t *testing.T) {
 			for form, value := range map[string]string{"raw": c.raw, "readable": c.readable} {

@@ -59,6 +59,8 @@ type TopicInfo struct {
 	Owned bool
 	// Unwritable says why the registry can neither write to the topic nor own it; nil if it can.
 	Unwritable error
+	// NoRedpandaRules says why the records of Redpanda's registry must still be read as earlier releases read them; nil if they need not.
+	NoRedpandaRules error
 	// TombstoneRetention is how long compaction keeps a tombstone.
 	TombstoneRetention time.Duration
 	// Warnings name what an operator should know before the registry takes over from another one.

@@ -93,7 +93,7 @@ func (r *Registry) runRound(ctx context.Context, t *tailer) {
 		err = t.confirmAbsent(ctx) // another node may have created it a moment ago
 	}
 	if err == nil {
-		current.view = &View{State: t.snapshot(), topic: info, end: t.end}
+		current.view = t.view(info)
 		r.logUnreadable(r.current.Swap(current.view), current.view)
 	}
 	r.mu.Lock()
@@ -121,6 +121,8 @@ type tailer struct {
 	served  *state.State // of state; nil after a change
 	reader  record.RecordReader
 
+	servedAsReleased bool // see view
+
 	// See catchUp.
 	current time.Time // when the state was last empty or complete
 	skipped bool      // since then, compaction has removed an offset before it was read
@@ -131,11 +133,21 @@ func (t *tailer) reset(history state.History) {
 	*t = tailer{topic: t.topic, history: history, state: state.New(), current: time.Now()}
 }
 
-func (t *tailer) snapshot() *state.State {
-	if t.served == nil {
-		t.served = t.state.Served()
+// view returns what the node serves. While nodes of an earlier release may serve the same topic, it reads Redpanda's records as they do,
+// and allows no takeover, which would make that reading permanent.
+func (t *tailer) view(info TopicInfo) *View {
+	asReleased := info.NoRedpandaRules != nil && t.state.HasRedpandaRecords()
+	if t.served == nil || t.servedAsReleased != asReleased {
+		replayed := t.state
+		if asReleased {
+			replayed = replayed.WithoutRedpandaRules()
+		}
+		t.served, t.servedAsReleased = replayed.Served(), asReleased
 	}
-	return t.served
+	if asReleased && info.Unwritable == nil {
+		info.Unwritable = fmt.Errorf("the topic has records of Redpanda's registry: %w", info.NoRedpandaRules)
+	}
+	return &View{State: t.served, topic: info, end: t.end}
 }
 
 func (t *tailer) confirmAbsent(ctx context.Context) error {

@@ -1,6 +1,7 @@
 package rest
 
 import (
+	"errors"
 	"fmt"
 	"math/rand/v2"
 	"strings"
@@ -132,6 +133,20 @@ func TestTakeoverFollowsRedpandasRules(t *testing.T) {
 	requireServed(n)
 	requireServed(newNode(t, topic))
 	n.ok("POST /cordwood/enable?dryRun=true", "", `{"enabled":false,"versions":2,"findings":[]}`)
+}
+
+func TestRedpandasRulesWaitForTheUpgrade(t *testing.T) {
+	topic := &memoryTopic{}
+	writeLikeRedpanda(topic)
+	topic.change(func() { topic.info.NoRedpandaRules = errors.New("it needs a higher level") })
+	n := newNode(t, topic)
+	n.ok("GET /subjects", "", `["gone","late"]`) // as in 0.7.0
+	require.Equal(t, 42205, n.call("POST /cordwood/enable?force=true", "").code)
+	require.False(t, topic.Local().Owned)
+
+	topic.change(func() { topic.info.NoRedpandaRules = nil })
+	n.ok("GET /subjects", "", `["kept"]`)
+	require.Equal(t, 200, n.call("POST /cordwood/enable?force=true", "").code)
 }
 
 func TestEarlierTakeoverOfRedpandaKeepsWhatItHasServed(t *testing.T) {

@@ -14,7 +14,7 @@ import (
 //
 // Releases up to 0.7.0 know neither, and nodes of both releases may serve one topic. So, as with empty values (empty_values.go), replay
 // stays as it was. From the first key with a seq until the next checkpoint, a second state replays the same records by Redpanda's rules.
-// Served returns that one, and before a node writes its checkpoint it rewrites every key in which the two could differ. Both then agree.
+// From metadata.RedpandaRegistryLevel on it is served, and before a node writes its checkpoint it rewrites every key in which the two could differ. Both then agree.
 // What an earlier release has taken over precedes a checkpoint, and so stays as that release has served it.
 
 // sequenceOf returns the key of a record that Redpanda's registry has written, and its seq.
@@ -27,6 +27,16 @@ func sequenceOf(r Record) (k key, seq int64, ok bool) {
 		return key{}, 0, false
 	}
 	return stored.key, *stored.Seq, true
+}
+
+// HasRedpandaRecords reports whether Redpanda's registry has written to the topic since the last checkpoint.
+func (s *State) HasRedpandaRecords() bool { return s.redpanda != nil }
+
+// WithoutRedpandaRules returns a snapshot that Served treats as releases up to 0.7.0 do.
+func (s *State) WithoutRedpandaRules() *State {
+	released := s.Snapshot()
+	released.redpanda = nil
+	return released
 }
 
 // applyAsRedpanda replays a record in the second state. It must precede the replay in s, of which that state begins as a copy.

@@ -64,7 +64,10 @@ func (l *Link) setConfigs(ctx context.Context, topic string, importEpoch int32, 
 // independentParts splits a change into single configs, but keeps together those that decide which records are kept. Half of such a change
 // could delete what neither the old configs nor the new ones would: a short retention without the switch to compaction, for example.
 func independentParts(configs map[string]string) (parts []map[string]string) {
-	retention := []string{metadata.SettingCleanupPolicy, metadata.SettingRetentionMS, metadata.SettingRetentionBytes}
+	retention := []string{
+		metadata.SettingCleanupPolicy, metadata.SettingRetentionMS, metadata.SettingRetentionBytes,
+		metadata.SettingMinCompactionLagMS, metadata.SettingMaxCompactionLagMS, metadata.SettingDeleteRetentionMS,
+	}
 	together := map[string]string{}
 	for _, name := range slices.Sorted(maps.Keys(configs)) {
 		setting, known := metadata.LookupSetting(name)
@@ -75,7 +78,7 @@ func independentParts(configs map[string]string) (parts []map[string]string) {
 		}
 	}
 	if len(together) > 0 {
-		parts = append(parts, together) // last, so that compaction begins under its new limits
+		parts = append(parts, together)
 	}
 	return parts
 }

@@ -54,8 +54,9 @@ func (e *BlockedError) Unwrap() error { return logcopy.ErrRefused }
 func (l *Link) Promote(ctx context.Context, opt PromoteOptions) (*Promotion, error) {
 	h, err := l.currentHold(ctx, opt.Topics)
 	if err == nil {
-		// A refusal must come before the clients move. Other errors are left to the checks that follow.
-		if _, lossErr := l.checkLosses(ctx, opt, time.Now().Add(opt.Hold)); errors.As(lossErr, new(*BlockedError)) {
+		// A refusal must come before the clients move, so a hold needs this check to pass. Otherwise a later one reports other errors.
+		_, lossErr := l.checkLosses(ctx, opt, time.Now().Add(opt.Hold))
+		if opt.Hold > 0 || errors.As(lossErr, new(*BlockedError)) {
 			err = lossErr
 		}
 	}

@@ -8,6 +8,7 @@ import (
 	"cmp"
 	"encoding/json"
 	"fmt"
+	"slices"
 	"strings"
 
 	"github.com/twmb/avro"
@@ -46,7 +47,9 @@ func Parse(texts []string) (t *Type, parsed *avro.Schema, err error) {
 		if parsed, err = cache.Parse(text, avro.WithLaxNames(nil)); err != nil {
 			return nil, nil, err
 		}
-		if t, err = named.compile(parsed.Root(), ""); err != nil {
+		root := parsed.Root()
+		named.declare(root)
+		if t, err = named.compile(root, ""); err != nil {
 			return nil, nil, err
 		}
 	}
@@ -95,16 +98,41 @@ func qualified(name, namespace string) string {
 	return namespace + "." + name
 }
 
+func definesName(n *avro.SchemaNode) bool {
+	return n.Name != "" && slices.Contains([]string{"enum", "fixed", "record", "error"}, n.Type)
+}
+
+// declare adds an empty Type for each definition in n, because a schema may use a name before it defines it.
+func (named namedTypes) declare(n *avro.SchemaNode) {
+	if n == nil {
+		return
+	}
+	if definesName(n) {
+		named[qualified(n.Name, n.Namespace)] = &Type{}
+	}
+	named.declare(n.Items)
+	named.declare(n.Values)
+	for i := range n.Branches {
+		named.declare(&n.Branches[i])
+	}
+	for i := range n.Fields {
+		named.declare(&n.Fields[i].Type)
+	}
+}
+
+// compile needs the definitions in n to be declared.
 func (named namedTypes) compile(n *avro.SchemaNode, namespace string) (t *Type, err error) {
-	t = &Type{kind: n.Type, name: n.Type, precision: n.Precision, scale: n.Scale, size: n.Size, symbols: n.Symbols}
+	name := n.Type
+	t = &Type{}
+	if definesName(n) {
+		name = qualified(n.Name, n.Namespace)
+		t = named[name]
+	}
+	*t = Type{kind: n.Type, name: name, precision: n.Precision, scale: n.Scale, size: n.Size, symbols: n.Symbols}
 	switch {
-	case isPrimitive(n.Type):
-	case n.Name != "" && (n.Type == "enum" || n.Type == "fixed"):
-		t.name = qualified(n.Name, n.Namespace)
-		named[t.name] = t
-	case n.Name != "" && (n.Type == "record" || n.Type == "error"):
-		t.kind, t.name = "record", qualified(n.Name, n.Namespace)
-		named[t.name] = t
+	case isPrimitive(n.Type), definesName(n) && (n.Type == "enum" || n.Type == "fixed"):
+	case definesName(n):
+		t.kind = "record"
 		err = named.compileFields(t, n.Fields)
 	case n.Type == "array" && n.Items != nil:
 		t.element, err = named.compile(n.Items, namespace)
