@@ -17,6 +17,8 @@ const (
 	maxKeyReadBytes = 4 << 20
 	// maxKeyRetryDelay is the longest pause after a read of keys has failed.
 	maxKeyRetryDelay = time.Second
+	// maxUnreportedKeyWait is how long the next key may wait for a download or a repair before operators are told.
+	maxUnreportedKeyWait = 10 * time.Second
 	// minBlockingWait is the shortest wait of a fetch whose member blocks a key.
 	minBlockingWait = 5 * time.Millisecond
 )
@@ -28,6 +30,8 @@ type keyReading struct {
 	drained    position      // where a read would find nothing
 	err        error         // of the last read, once reads have failed for about a second
 	retryDelay time.Duration // after the last read; 0 unless it has failed
+	// unavailableSince is when the reads began to find a download or a repair running; zero if the last one did not.
+	unavailableSince time.Time
 	// checking means that checkBlockers is running.
 	checking bool
 }
@@ -66,16 +70,28 @@ func (p *sharePartition) learnKeys(plan readPlan) {
 		p.setKeysError(read.err)
 		p.settle()
 	}
+	unavailable := read.err == nil && len(read.batches) == 0 && plan.first < read.bound
+	if !unavailable {
+		p.keys.unavailableSince = time.Time{}
+	} else if p.keys.unavailableSince.IsZero() {
+		p.keys.unavailableSince = time.Now()
+	}
 	retryDelay := p.keys.retryDelay
 	g.mu.Unlock()
 	if read.err != nil {
 		loop.Sleep(g.m.open, retryDelay)
-	} else if len(read.batches) == 0 && plan.first < read.bound {
+	} else if unavailable {
 		p.awaitDownload()
 	}
 	g.mu.Lock()
 	p.keys.running = false
 	g.offer(p)
+}
+
+var errKeyUnavailable = errors.New("its batch is damaged and awaits its repair, or the object store is slow; see cordwood health")
+
+func unreadableKey(offset int64, cause error) error {
+	return fmt.Errorf("the key of offset %d cannot be read, so no later record is delivered: %w", offset, cause)
 }
 
 func (p *sharePartition) setKeysError(err error) {
@@ -88,7 +104,7 @@ func (p *sharePartition) setKeysError(err error) {
 		return
 	}
 	first, _ := p.state.KeysWanted()
-	p.keys.err = fmt.Errorf("the key of offset %d cannot be read, so no later record is delivered: %w", first, err)
+	p.keys.err = unreadableKey(first, err)
 	if suppressed, ok := p.g.m.logLimit.Pass("keys "+p.g.name, time.Now()); ok {
 		p.g.log.Warn("failed to read the key of a record: no later one is delivered", "topic", p.topic, "partition", p.id.Partition,
 			"offset", first, "err", err, "suppressed", suppressed)
@@ -227,8 +243,12 @@ func (p *sharePartition) describeOrder() *dialect.ShareOrder {
 	for _, b := range status.Blockers {
 		order.Blockers = append(order.Blockers, dialect.ShareBlocker(b))
 	}
-	if p.keys.err != nil {
+	first, end := p.state.KeysWanted()
+	switch since := p.keys.unavailableSince; {
+	case p.keys.err != nil:
 		order.Error = p.keys.err.Error()
+	case first < end && !since.IsZero() && time.Since(since) > maxUnreportedKeyWait:
+		order.Error = unreadableKey(first, errKeyUnavailable).Error()
 	}
 	return order
 }

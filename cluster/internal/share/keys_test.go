@@ -166,6 +166,23 @@ func TestKeysOfTieredRecordsAreReadAfterTheirDownload(t *testing.T) {
 	})
 }
 
+func TestKeyThatStaysUnavailableIsReported(t *testing.T) {
+	runOrdered(t, func(t *testing.T, f *fixture) {
+		c := f.consumer("a")
+		f.append(0, keyedBatch("a"))
+		f.locked(func() { f.logs[0].remote = true })
+		require.Empty(t, c.fetch())
+		require.Empty(t, f.order().Error)
+		time.Sleep(maxUnreportedKeyWait)
+		require.Empty(t, c.fetch())
+		require.Equal(t, unreadableKey(0, errKeyUnavailable).Error(), f.order().Error)
+
+		f.locked(func() { f.logs[0].remote = false })
+		require.Equal(t, "0:0-0x1", c.fetch())
+		require.Empty(t, f.order().Error)
+	})
+}
+
 func TestRemovedRecordsStopBlockingWhileNobodyReadsThem(t *testing.T) {
 	runOrdered(t, func(t *testing.T, f *fixture) {
 		f.configure(metadata.SettingShareBackoff, "60000")
