@@ -60,7 +60,7 @@ func TestHelpHidesOnlyGlobalFlags(t *testing.T) {
 
 func TestConfigImportKnowsEveryBrokerConfig(t *testing.T) {
 	for _, s := range metadata.BrokerSettings() {
-		onlyOurs := strings.Contains(s.Name, "_") || s.Name == "log.level"
+		onlyOurs := strings.Contains(s.Name, "_") || s.Name == "log.level" || s.Name == metadata.SettingLeaderRacks
 		if onlyOurs || s.Name == "replica.alter.log.dirs.io.max.bytes.per.second" { // a node has one directory
 			continue
 		}

@@ -122,7 +122,7 @@ func TestTortureCheckRejectsInvalidHistories(t *testing.T) {
 		{"an operation of another's", head + `{"op":{"p":"one"}}` + "\n", "line 2: json: cannot unmarshal"},
 		{"a line of nobody's", head + `{"frob":{}}` + "\n", "line 2: want one known kind of entry, got 0"},
 		{"a newer version", strings.Replace(head, ":1", ":99", 1),
-			"line 1: the history was written by a newer version: it has format 99, this version reads formats up to 8"},
+			"line 1: the history was written by a newer version: it has format 99, this version reads formats up to 9"},
 		{"a newer version with other fields", `{"header":{"version":99,"topics":"two"}}` + "\n",
 			"line 1: the history was written by a newer version"},
 	} {

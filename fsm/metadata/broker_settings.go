@@ -64,7 +64,8 @@ var brokerSettingTable = func() []Setting {
 	table := slices.Concat(replicationRates, nodeSettings, shareBrokerSettings)
 	for _, s := range settingTable {
 		initial := slices.Contains(initialSettings, s.Name)
-		if !s.Honoured || s.Tiering || s.Broker == "" && !initial {
+		hasDefault := s.Broker != "" || initial || s.Name == SettingLeaderRacks
+		if !s.Honoured || s.Tiering || !hasDefault {
 			continue
 		}
 		s.Topic, s.Name, s.Broker = s.Name, s.BrokerName(), ""

@@ -29,7 +29,7 @@ func TestEveryDynamicDefaultReachesOnlyTheTopicsThatInheritIt(t *testing.T) {
 	static, err := NewDefaults(nil)
 	require.NoError(t, err)
 	for _, s := range BrokerSettings() {
-		if s.Topic == "" {
+		if s.Topic == "" || s.Topic == SettingLeaderRacks { // that one configures no log; see Image.LeaderRacks
 			continue
 		}
 		var d DynamicConfigs

@@ -108,7 +108,7 @@ var settingTable = []Setting{
 	{Name: SettingIndexIntervalBytes, Type: TypeInt, Default: "4096", Broker: "log.index.interval.bytes",
 		Honoured: true, min: 0, max: unbounded,
 		Doc: "Bytes of log between two entries of the offset index: fewer find records faster, more keep the index small."},
-	{Name: SettingLeaderRacks, Type: TypeList, Default: "", Broker: SettingLeaderRacks, Honoured: true, Unlisted: true,
+	{Name: SettingLeaderRacks, Type: TypeList, Default: "", Honoured: true, Unlisted: true,
 		Doc: "Racks whose replicas should lead, the most preferred first. A change reorders the replicas, and copies no data."},
 	{Name: SettingLeaderThrottled, Type: TypeList, Default: "", Honoured: true, check: throttled,
 		Doc: "Replicas, as partition:broker pairs or *, that as leaders send no faster than the broker's " + SettingLeaderRate +

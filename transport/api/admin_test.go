@@ -232,7 +232,7 @@ func TestDescribesDefaultsFromTheConfigurationFile(t *testing.T) {
 		}
 		got[c.Name] = line
 	}
-	require.Len(t, got, len(metadata.Settings())-3)
+	require.Len(t, got, len(metadata.Settings())-4)
 	require.NotContains(t, got, metadata.SettingSchemaRegistry, "it is described only where it is set")
 	require.Equal(t, "1000 4: log.retention.ms=1000 4", got[metadata.SettingRetentionMS])
 	require.Equal(t, "2097152 1: segment.bytes=2097152 1 log.segment.bytes=1073741824 5", got[metadata.SettingSegmentBytes])

@@ -170,12 +170,12 @@ func (h *Handlers) topicEntries(img *metadata.Image, t *metadata.Topic) []config
 	var l []configEntry
 	for _, s := range metadata.Settings() {
 		defaults := dynamic
+		_, set := t.Configs[s.Name]
 		if s.Name == metadata.SettingLeaderRacks { // the one default that internal topics follow
 			defaults = img.DynamicConfigs(metadata.NoNode)
+			set = set || len(img.LeaderRacks(nil)) > 0
 		}
-		_, set := t.Configs[s.Name]
-		_, inherited := defaults.Get(s.Broker)
-		if s.Unlisted && !set && !inherited {
+		if s.Unlisted && !set {
 			continue
 		}
 		d := h.describeSetting(&s, own, defaults, minISR).withInitialConfig(&s, restored, t.ExplicitDefaults, dynamic)
