@@ -79,3 +79,23 @@ func TestDecommissionAndResizeFollowLeaderRacks(t *testing.T) {
 	require.NoError(t, err)
 	require.Equal(t, []int32{1, 2}, plan.Moves[0].To)
 }
+
+func TestSecondRackLeadsWhileTheFirstIsDown(t *testing.T) {
+	for racks, want := range map[string]int32{"a,b": 2, "a": 3, "": 3} {
+		sessions := newSessionWorld(t)
+		sessions.racks = map[int32]string{1: "a", 2: "b", 3: "c"}
+		w := newPlanWorldIn(sessions, metadata.RuleISR, metadata.RecoverWaitAll, 1, 2, 3)
+		w.apply(&metadata.AlterTopicConfigs{Topics: []metadata.TopicConfigChange{
+			{Topic: w.id.Topic, Set: map[string]string{metadata.SettingLeaderRacks: racks}},
+		}})
+		w.fence(2)
+		w.fence(1)
+		w.comeBack(2)
+		require.Empty(t, w.plan().transferees, "it is not in sync")
+		w.isr(3, 2)
+		if starts := w.plan().transferees; len(starts) > 0 {
+			w.transfer(starts)
+		}
+		require.Equal(t, want, w.partition().Leader, "leader.racks=%s", racks)
+	}
+}

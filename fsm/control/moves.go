@@ -100,7 +100,8 @@ func checkMove(p *metadata.Partition, target int32, broker metadata.Brokers) err
 func (l *planner) preferred(p *metadata.Partition) {
 	epoch, pinned := l.pinned[p.ID]
 	operatorChose := pinned && epoch == p.LeaderEpoch || l.choosing[p.ID] > 0
-	if operatorChose || l.isDemoted(p.Replicas[0]) || l.awaitsCatchUp(p.Replicas[0]) {
+	target := l.preferredTarget(p)
+	if operatorChose || l.isDemoted(target) || l.awaitsCatchUp(target) {
 		return
 	}
 	f, flapped := l.flaps[p.ID]
@@ -108,7 +109,20 @@ func (l *planner) preferred(p *metadata.Partition) {
 	if unstable && p.Rule.ElectBy() == metadata.RuleQuorum {
 		return
 	}
-	l.planMove(startFor(causePreferred, p, p.Replicas[0]), p)
+	l.planMove(startFor(causePreferred, p, target), p)
+}
+
+// preferredTarget is the preferred replica. While that is down or demoted, it is the next one that leader.racks ranks above the leader.
+func (l *planner) preferredTarget(p *metadata.Partition) int32 {
+	available := func(id int32) bool { return l.image.Broker(id).MayLead() && !l.isDemoted(id) }
+	if available(p.Replicas[0]) {
+		return p.Replicas[0]
+	}
+	outranking := l.image.OutrankingLeader(p)
+	if i := slices.IndexFunc(outranking, available); i >= 0 {
+		return outranking[i]
+	}
+	return p.Replicas[0]
 }
 
 // MisplacedLeaders counts the partitions whose leadership has yet to move to the preferred replica.

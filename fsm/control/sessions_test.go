@@ -11,6 +11,7 @@ import (
 
 // sessionWorld is a session table with a clock and a real state to sync with.
 type sessionWorld struct {
+	racks map[int32]string
 	t     *testing.T
 	table *Sessions
 	state *metadata.State
@@ -39,7 +40,7 @@ func (w *sessionWorld) apply(cmd metadata.Command) metadata.Result {
 
 func (w *sessionWorld) alive(id int32) int64 {
 	r := w.apply(&metadata.RegisterBroker{Broker: metadata.Broker{
-		ID: id, Incarnation: time.Duration(w.index).String(), DirectoryID: "d", MinLevel: 1, MaxLevel: metadata.LatestLevel}})
+		ID: id, Rack: w.racks[id], Incarnation: time.Duration(w.index).String(), DirectoryID: "d", MinLevel: 1, MaxLevel: metadata.LatestLevel}})
 	w.apply(&metadata.UnfenceBroker{Broker: metadata.BrokerEpoch{ID: id, Epoch: r.Epoch}})
 	return r.Epoch
 }

@@ -53,6 +53,17 @@ func (i *Image) OrderByRacks(replicas []int32, racks LeaderRacks) []int32 {
 	return ordered
 }
 
+// OutrankingLeader returns the replicas that come before a partition's leader, and whose racks its topic prefers to the leader's.
+func (i *Image) OutrankingLeader(p *Partition) (replicas []int32) {
+	racks := i.LeaderRacks(i.TopicByID(p.ID.Topic).Configs)
+	for _, id := range p.Replicas[:max(0, slices.Index(p.Replicas, p.Leader))] {
+		if i.rankOf(id, racks) < i.rankOf(p.Leader, racks) {
+			replicas = append(replicas, id)
+		}
+	}
+	return replicas
+}
+
 // hasReplicas reports whether a partition has the replicas of a plan, in that order or in one that leader.racks has made of it since.
 func (i *Image) hasReplicas(p *Partition, planned []int32) bool {
 	if slices.Equal(p.Replicas, planned) {

@@ -21,6 +21,9 @@ func configChanges(source, target logcopy.Configs, overrides map[string]string) 
 	if hasConditions && target.Values[recovery] == string(metadata.RecoverProactive) {
 		want[recovery] = source.Values[recovery] // conditions exclude that policy, so it cannot outlive its removal from the source
 	}
+	if target.Tiered() && changesRetention(want, target) {
+		maps.Copy(want, source.LocalLimits()) // the target refuses a retention below its local limits
+	}
 	maps.Copy(want, source.Removed(target))
 	maps.Copy(want, overrides)
 	delete(want, metadata.SettingCommitRule)
@@ -31,6 +34,13 @@ func configChanges(source, target logcopy.Configs, overrides map[string]string) 
 		return target.Values[name] == value && (!mustBeOwn || slices.Contains(target.Overrides, name))
 	})
 	return want
+}
+
+func changesRetention(want map[string]string, target logcopy.Configs) bool {
+	return slices.ContainsFunc([]string{metadata.SettingRetentionMS, metadata.SettingRetentionBytes}, func(name string) bool {
+		value, wanted := want[name]
+		return wanted && value != target.Values[name]
+	})
 }
 
 // setConfigs sets as many of the configs as the target accepts, and returns why it refuses the others.

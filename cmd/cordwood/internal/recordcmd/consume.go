@@ -162,7 +162,7 @@ func (o *consumeOptions) check(flags *pflag.FlagSet) error {
 }
 
 // positions parses -O and --until. Without that flag, until is the end.
-func (o *consumeOptions) positions(a *cli.App) (from, until cli.StartAt, err error) {
+func (o *consumeOptions) positions() (from, until cli.StartAt, err error) {
 	now := time.Now()
 	if from, err = cli.ParseStart("-O", o.offset, now); err != nil {
 		return from, until, err
@@ -173,13 +173,11 @@ func (o *consumeOptions) positions(a *cli.App) (from, until cli.StartAt, err err
 	if o.until != "" && from.Kind == until.Kind && until.Delta <= from.Delta {
 		return from, until, cli.Usage(fmt.Sprintf("--until %s is not after -O %s", o.until, o.offset))
 	}
-	warnOfTime(a, "-O", o.offset, from, now)
-	warnOfTime(a, "--until", o.until, until, now)
 	return from, until, nil
 }
 
 func consume(ctx context.Context, a *cli.App, o *consumeOptions) error {
-	from, until, err := o.positions(a)
+	from, until, err := o.positions()
 	if err != nil {
 		return err
 	}

@@ -3,38 +3,14 @@ package recordcmd
 import (
 	"regexp"
 	"strings"
-	"time"
 
 	"cordwood/cmd/cordwood/internal/cli"
 )
 
 // This file warns about flags of consume that are valid, but probably do something else than the user meant.
 
-var (
-	digitsAfterAt = regexp.MustCompile(`^@\d+$`)
-	zonelessTime  = regexp.MustCompile(`^@\d{4}-\d\d-\d\d(T[\d:.]+)?$`)
-	// formatModifier matches rpk's %v{hex} or %h{%k=%v}, and not a brace that starts a JSON object.
-	formatModifier = regexp.MustCompile(`%[a-zA-Z]\{[a-z%][^}]*\}`)
-)
-
-// warnOfTime checks a position of the form @TIME.
-func warnOfTime(a *cli.App, flag, text string, at cli.StartAt, now time.Time) {
-	if at.Kind != '@' {
-		return
-	}
-	moment := time.UnixMilli(at.Delta).In(now.Location())
-	_, zoneOffset := moment.Zone()
-	utc := moment.UTC().Format(time.RFC3339)
-	switch {
-	case digitsAfterAt.MatchString(text) && at.Delta > 0 && at.Delta < maxUnixSeconds:
-		a.Note("warning: %s %s is %s, because the number counts milliseconds; for seconds write %[2]s000", flag, text, utc)
-	case zonelessTime.MatchString(text) && zoneOffset != 0:
-		a.Note("warning: %s %s has no zone, so it is %s; for local time write @%s%s",
-			flag, text, utc, strings.TrimSuffix(utc, "Z"), moment.Format("-07:00"))
-	case moment.After(now):
-		a.Note("warning: %s %s is %s, which is in the future, so it stands for the current end", flag, text, utc)
-	}
-}
+// formatModifier matches rpk's %v{hex} or %h{%k=%v}, and not a brace that starts a JSON object.
+var formatModifier = regexp.MustCompile(`%[a-zA-Z]\{[a-z%][^}]*\}`)
 
 // warnOfOffset checks an absolute offset against what it has been clamped to in each partition.
 func warnOfOffset(a *cli.App, flag string, at cli.StartAt, clamped map[int32]int64) {
