@@ -57,7 +57,7 @@ var planted = []struct {
 	{"appendAnywhere", "kill", nil, "--registry"},
 	{"conditionAtHighWatermark", "kill", nil, "--conditional"},
 	{"retryConflicts", "pause,kill", nil, "--conditional --period 3s"},
-	{"keyFreedEarly", "isolate,powerall", outOfOrder, "--share-group --key-order --period 3s"},
+	{"keyFreedEarly", "isolate", outOfOrder, "--share-group --key-order --period 3s"},
 	{"keysForgotten", "kill,elect", outOfOrder, "--share-group --key-order --period 3s"},
 }
 

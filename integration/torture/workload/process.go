@@ -109,7 +109,9 @@ func (r *Run) record(key int, value int64) outgoing {
 	switch {
 	case !compacted && !r.opt.Header.KeyOrder:
 		return outgoing{value: number}
-	case compacted && history.Tombstone(value):
+	case !compacted:
+		return outgoing{key: strconv.AppendInt(nil, value%orderedKeys, 10), value: number}
+	case history.Tombstone(value):
 		return outgoing{key: recordKey, number: number}
 	}
 	return outgoing{key: recordKey, value: number}

@@ -33,6 +33,14 @@ const (
 	releaseOneIn, hangOneIn = 20, 400
 )
 
+// For a fault to meet a record that waits for its key, there are few keys and members take their time. Each partition has several members,
+// so that one still polls while the acknowledgement of another hangs.
+const (
+	orderedKeys                = 2
+	orderedMembersPerPartition = 2
+	orderedWorkMax             = 300 * time.Millisecond
+)
+
 // Shares is the part of a workload that consumes all keys as a share group, with franz-go.
 type Shares struct {
 	run    *Run
@@ -51,7 +59,11 @@ func (r *Run) StartShares(ctx context.Context, admin *client.Client, record func
 	consuming, stopMembers := context.WithCancel(ctx)
 	s.stopWatcher, s.stopMembers = stopWatcher, stopMembers
 	s.watcher.Go(func() { s.watch(watching) })
-	for slot := range shareMembers {
+	members := shareMembers
+	if r.opt.Header.KeyOrder {
+		members = orderedMembersPerPartition * len(r.keys)
+	}
+	for slot := range members {
 		rng := rand.New(rand.NewPCG(r.opt.Header.Seed, uint64(slot)+2e6))
 		s.members.Go(func() {
 			for consuming.Err() == nil {
@@ -119,9 +131,9 @@ func (m *shareMember) noteResults(_ *kgo.Client, results kgo.ShareAckResults) {
 func (m *shareMember) work(ctx context.Context) bool {
 	records := m.client.PollRecords(ctx, sharePollMax).Records()
 	received := m.run.now()
-	if len(records) > 0 && m.rng.IntN(hangOneIn) == 0 {
+	if len(records) > 0 {
 		select {
-		case <-time.After(ShareLock + time.Second):
+		case <-time.After(m.workTime()):
 		case <-ctx.Done():
 		}
 	}
@@ -157,6 +169,17 @@ func (m *shareMember) work(ctx context.Context) bool {
 		m.record(e)
 	}
 	return flushed
+}
+
+// workTime returns for how long the member holds the records of a poll.
+func (m *shareMember) workTime() time.Duration {
+	switch {
+	case m.rng.IntN(hangOneIn) == 0:
+		return ShareLock + time.Second
+	case m.run.opt.Header.KeyOrder:
+		return time.Duration(m.rng.Int64N(int64(orderedWorkMax)))
+	}
+	return 0
 }
 
 var ackStatuses = map[history.Acknowledgement]kgo.AckStatus{
