@@ -118,7 +118,7 @@ func TestLatencyWithADistantRack(t *testing.T) {
 	const near, far = time.Millisecond, 40 * time.Millisecond
 	c := e2e.Start(t, 3, harness.Options{Production: true, Rack: zoneOfNode, Edges: &harness.EdgeOptions{RoundTrip: near}})
 	for _, rule := range bothRules {
-		c.CreateTopic(string(rule), zonePartitions, "commit.rule="+string(rule))
+		c.CreateTopic(rule, zonePartitions, "commit.rule="+rule)
 	}
 	table := resultTable(t, "p50 of the slowest partition", "isr", "quorum")
 	measure := func(row string) {

@@ -14,7 +14,8 @@ import (
 //
 // Releases up to 0.7.0 know neither, and nodes of both releases may serve one topic. So, as with empty values (empty_values.go), replay
 // stays as it was. From the first key with a seq until the next checkpoint, a second state replays the same records by Redpanda's rules.
-// From metadata.RedpandaRegistryLevel on it is served, and before a node writes its checkpoint it rewrites every key in which the two could differ. Both then agree.
+// From metadata.RedpandaRegistryLevel on it is served, and before a node writes its checkpoint it rewrites
+// every key in which the two could differ. Both then agree.
 // What an earlier release has taken over precedes a checkpoint, and so stays as that release has served it.
 
 // sequenceOf returns the key of a record that Redpanda's registry has written, and its seq.
