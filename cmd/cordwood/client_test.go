@@ -64,12 +64,12 @@ func TestSlowBrokerGetsNoHTTPRequest(t *testing.T) {
 	}
 	last, err := net.Dial("tcp", slow.Addr().String())
 	require.NoError(t, err)
-	defer last.Close()
-	defer slow.Close()
+	defer func() { _ = last.Close() }()
+	defer func() { _ = slow.Close() }()
 	for {
 		conn, err := slow.Accept()
 		require.NoError(t, err)
-		defer conn.Close()
+		defer func() { _ = conn.Close() }()
 		if conn.RemoteAddr().String() == last.LocalAddr().String() {
 			return
 		}

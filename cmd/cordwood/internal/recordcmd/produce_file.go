@@ -19,7 +19,7 @@ func (o *ProduceOptions) fileRecord(stdin io.Reader) (*kgo.Record, error) {
 		if err != nil {
 			return nil, cli.PathError(fmt.Errorf("--file: %w", err))
 		}
-		defer f.Close()
+		defer func() { _ = f.Close() }()
 		in = f
 	}
 	value, err := io.ReadAll(io.LimitReader(in, lineMax+1)) // never nil, so an empty file is no tombstone
