@@ -230,8 +230,8 @@ export function dailyTests(browser, { lab, command, shell }) {
 
 		/** Both configs are offered although DescribeConfigs omits them until they are set. */
 		async protectTopic() {
-			await command('topic', 'create', 'ledger', '-p', '1', '-r', '3', '-c', 'retention.bytes=1073741824', '-c', 'unclean.leader.election.enable=false');
-			const page = await visit('topic.html?name=ledger#configuration');
+			await command('topic', 'create', 'contracts', '-p', '1', '-r', '3', '-c', 'retention.bytes=1073741824', '-c', 'unclean.leader.election.enable=false');
+			const page = await visit('topic.html?name=contracts#configuration');
 			await waitForText(page, '#keeps', /^Retention: 7\sd or 1\sGiB per partition. Deletion protection: off. Append conditions: off.$/);
 			for (const [config, value, isHazard, shown] of [
 				['deletion.protection', 'true', false, /Deletion protection: on/],
@@ -243,11 +243,11 @@ export function dailyTests(browser, { lab, command, shell }) {
 				await fill(page, { '#value': value });
 				if (isHazard) {
 					assert.match(await submit(page), /to confirm/, config);
-					await fill(page, { '#sure': 'ledger' });
+					await fill(page, { '#sure': 'contracts' });
 				}
 				assert.equal(await submit(page), true);
 				await waitForText(page, '#keeps', shown);
-				await until(`${config} is ${value}`, async () => (await json('topic', 'describe', 'ledger')).topics[0].configs[config] === value);
+				await until(`${config} is ${value}`, async () => (await json('topic', 'describe', 'contracts')).topics[0].configs[config] === value);
 			}
 			await inspectAll(page, 'topic-protected');
 			await page.close();

@@ -41,7 +41,7 @@ function block(text) {
 		const [head, , ...rows] = lines.map(cells);
 		return h(
 			'div',
-			{ class: 'scroll-x' },
+			{ class: 'scroll-x', tabindex: '0', role: 'group', 'aria-label': 'Table' },
 			h(
 				'table',
 				{ class: 'tbl' },
