@@ -31,6 +31,13 @@ func TestTieredRanges(t *testing.T) {
 	require.Equal(t, []Fate{FateOffline, FateOffline, FateOffline, FateLost}, fates, "the store outlives every replica")
 }
 
+// A replica may delete uploaded records that it has never flushed.
+func TestFlushedOffsetBelowTheLocalStartSplitsNoRange(t *testing.T) {
+	w := tieredPartition(100)
+	w.Copies = []Copy{{ID: 1, Start: 100, End: 100, Flushed: 30, Alive: true}}
+	require.Equal(t, []Range{{From: 10, End: 100, Holders: []int32{}, OnDisk: []int32{}, Committed: true, InStore: true}}, w.Ranges())
+}
+
 func TestRecordsInNeitherTierAreLost(t *testing.T) {
 	w := tieredPartition(30)
 	gap := w.Ranges()[1]

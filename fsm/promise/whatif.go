@@ -73,7 +73,10 @@ type Range struct {
 func (w *WhatIf) Ranges() []Range {
 	cuts := []int64{w.LogStart, w.HighWatermark, w.RemoteEnd}
 	for _, c := range w.Copies {
-		cuts = append(cuts, c.Start, c.End, min(c.Flushed, c.End))
+		cuts = append(cuts, c.Start, c.End)
+		if c.Start < c.Flushed && c.Flushed < c.End {
+			cuts = append(cuts, c.Flushed)
+		}
 	}
 	cuts = slices.DeleteFunc(cuts, func(at int64) bool { return at < w.LogStart })
 	slices.Sort(cuts)
