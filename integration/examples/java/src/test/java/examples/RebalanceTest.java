@@ -10,9 +10,14 @@ import org.junit.jupiter.api.Test;
 /** The partition is revoked half way through a batch. The rest of the batch must be delivered again. */
 class RebalanceTest extends FaultTestBase implements ConsumerRebalanceListener {
   final Deque<ConsumerRecord<String, String>> queue = new ArrayDeque<>();
+  boolean revoked;
 
   @Override public void onPartitionsAssigned(Collection<TopicPartition> partitions) {}
-  @Override public void onPartitionsRevoked(Collection<TopicPartition> partitions) { queue.clear(); } // the rest is the next owner's
+
+  @Override public void onPartitionsRevoked(Collection<TopicPartition> partitions) {
+    queue.clear(); // the rest is the next owner's
+    revoked = true;
+  }
 
   @Test
   void rebalanceInMidBatch() throws Exception {
@@ -29,7 +34,7 @@ class RebalanceTest extends FaultTestBase implements ConsumerRebalanceListener {
         if (!WRONG) consumer.commitSync(Map.of(new TopicPartition(name, 0), new OffsetAndMetadata(record.offset() + 1)));
         if (processed.length() == 5) {
           cordwood.inject(Map.of("action", "rebalance", "group", name));
-          while (!queue.isEmpty()) consumer.poll(POLL).forEach(queue::add); // slow processing: keep polling until the revocation
+          while (!revoked) consumer.poll(POLL).forEach(queue::add); // slow processing: keep polling until the revocation
           produce(producer, List.of("end"));
         }
       }
