@@ -192,7 +192,8 @@ func (s *Shard) tombstoneConsumerGroup(g *Group) {
 func (s *Shard) replayConsumers(groupType string, kind int16, key, value []byte) error {
 	k := kbin.Reader{Src: key[2:]}
 	group, id := k.String(), ""
-	if kind != epochKey && kind != assignmentEpochKey {
+	belongsToMember := kind != epochKey && kind != assignmentEpochKey
+	if belongsToMember {
 		id = k.String()
 	}
 	if err := k.Complete(); err != nil {
@@ -203,6 +204,9 @@ func (s *Shard) replayConsumers(groupType string, kind int16, key, value []byte)
 			s.replayConsumerTombstone(g, kind, id)
 		}
 		return nil
+	}
+	if belongsToMember && id == "" {
+		return fmt.Errorf("decode %s group key: the member id is empty", groupType)
 	}
 	r := kbin.Reader{Src: value}
 	if v := r.Int16(); v != 0 {
@@ -218,7 +222,7 @@ func (s *Shard) replayConsumers(groupType string, kind int16, key, value []byte)
 	}
 	g := s.replayedGroup(group, groupType)
 	var m *consumer
-	if id != "" {
+	if belongsToMember {
 		if m = g.consumers.get(id); m == nil {
 			m = &consumer{id: id}
 			g.consumers.insert(m)

@@ -243,3 +243,29 @@ func BenchmarkTopicsChanged(b *testing.B) {
 		w.shard.TopicsChanged(w.now, names)
 	}
 }
+
+// No coordinator writes such a record, but one that finds it in its log must still load the partition.
+func TestMemberRecordWithoutAMemberIDIsMalformed(t *testing.T) {
+	consumers := newWorld(t)
+	consumers.topic("t", 2)
+	consumers.settled(consumers.reader("a", "t"))
+	shares, _ := newShareWorld(t)
+	shares.shareBeat("a", 0, "t")
+	shares.pass(2 * time.Second)
+	for w, kinds := range map[*world][]int16{
+		consumers: {memberKey, targetKey, currentAssignmentKey},
+		shares:    {shareMemberKey, shareTargetKey, shareCurrentAssignmentKey},
+	} {
+		values := map[string][]byte{}
+		for _, r := range w.log {
+			values[string(r.Key)] = r.Value
+		}
+		for _, kind := range kinds {
+			value := values[string(keyOf(kind, "g", "a"))]
+			require.NotNil(t, value, "record type %d", kind)
+			shard := NewShard(DefaultOptions())
+			require.ErrorContains(t, shard.Replay(keyOf(kind, "g", ""), value), "the member id is empty", "record type %d", kind)
+			require.Empty(t, shard.groups)
+		}
+	}
+}
