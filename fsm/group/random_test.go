@@ -3,6 +3,7 @@ package group
 import (
 	"math/rand/v2"
 	"reflect"
+	"slices"
 	"testing"
 	"time"
 
@@ -160,7 +161,10 @@ func FuzzReplay(f *testing.F) {
 	m, g := w.stable(2)
 	w.commit(m[0], g, 5)
 	w.send(&kmsg.OffsetCommitRequest{Version: 4, Group: "g2", Generation: -1, RetentionTimeMillis: 5, Topics: commitRequest("", -1, 1).Topics})
-	for _, r := range w.log {
+	consumers := newWorld(f)
+	consumers.topic("t", 2)
+	consumers.settled(consumers.reader("a", "t"))
+	for _, r := range slices.Concat(w.log, consumers.log) {
 		f.Add(r.Key, r.Value)
 		f.Add(r.Key, []byte(nil))
 	}
@@ -174,7 +178,8 @@ func FuzzReplay(f *testing.F) {
 		_ = s.ReplayTransactional(1, key, value)
 		_ = s.Replay(key, value)
 		s.Loaded(now)
-		s.Tick(now, now.Now.Add(time.Hour))
+		now.Now = now.Now.Add(time.Hour)
+		s.Tick(now, now.Now)
 		s.Apply(s.Take().Records)
 		s.Expire(now, func(record.TopicID, int64) bool { return true })
 		s.Apply(s.Take().Records)

@@ -112,6 +112,8 @@ func FuzzReplay(f *testing.F) {
 			require.NoError(t, err)
 			require.Equal(t, e.durable, decoded)
 		}
-		s.Tick(w.now, w.now.Now.Add(time.Hour))
+		later := w.now
+		later.Now = later.Now.Add(time.Hour)
+		s.Tick(later, later.Now)
 	})
 }
