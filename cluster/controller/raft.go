@@ -129,14 +129,24 @@ func (n *node) start(m raft.FSM, log raft.LogStore, snapshots raft.SnapshotStore
 	return nil
 }
 
-// newRaft starts raft. Raft panics when it cannot read an entry of its log; it has not started a goroutine by then.
+// newRaft starts raft. Raft panics when it cannot read an entry of its log; it has not started a goroutine by then. It also stores its
+// term, so it starts on a goroutine that termStore may end.
 func (n *node) newRaft(m raft.FSM, log raft.LogStore, snapshots raft.SnapshotStore) (r *raft.Raft, err error) {
-	defer func() {
-		if p := recover(); p != nil {
-			err = raftstore.Damagedf("%v", p)
-		}
+	ended := make(chan struct{})
+	go func() {
+		defer close(ended)
+		defer func() {
+			if p := recover(); p != nil {
+				err = raftstore.Damagedf("%v", p)
+			}
+		}()
+		r, err = raft.NewRaft(n.config, m, log, termStore{n.store}, snapshots, inboxTransport{n.contacts, n.inbox})
 	}()
-	return raft.NewRaft(n.config, m, log, n.store, snapshots, inboxTransport{n.contacts, n.inbox})
+	<-ended
+	if r == nil && err == nil {
+		return nil, n.store.Failure()
+	}
+	return r, err
 }
 
 // withResetAdvice adds recovery instructions to an error from reading the raft store, unless the files cannot be its cause.

@@ -46,8 +46,8 @@ func New(inner durableStore, onFatal func(error), freeReserve func() bool) *Stor
 }
 
 func (s *Store) write(what string, f func() error) error {
-	if p := s.failed.Load(); p != nil {
-		return fmt.Errorf("%s: %w: %w", what, errFailed, *p)
+	if failure := s.Failure(); failure != nil {
+		return fmt.Errorf("%s: %w: %w", what, errFailed, failure)
 	}
 	s.mu.Lock()
 	n := s.next
@@ -74,6 +74,14 @@ func (s *Store) write(what string, f func() error) error {
 		s.onFatal(err)
 	}
 	return err
+}
+
+// Failure returns the error of the first write that failed, or nil.
+func (s *Store) Failure() error {
+	if first := s.failed.Load(); first != nil {
+		return *first
+	}
+	return nil
 }
 
 // noSpace reports whether a write failed only because the disk is full.
