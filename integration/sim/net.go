@@ -104,7 +104,7 @@ func (w *World) breakConnection(f *fetch) {
 // deliver moves one message on. It may also get lost, or arrive and stay to arrive again.
 func (w *World) deliver(i int) {
 	m := w.net[i]
-	if m.ack != nil && w.ackWaitsForFetch(i) {
+	if m.ack != nil && w.ackWaitsForFetch(i) || w.waitsForAck(i) {
 		return // a connection keeps the order
 	}
 	switch {
@@ -115,7 +115,7 @@ func (w *World) deliver(i int) {
 	case m.fetch != nil:
 		w.moveFetch(w.firstInStage(i))
 		return
-	case !w.healing && w.rng.IntN(10) == 0:
+	case !w.healing && w.rng.IntN(10) == 0 && m.ack == nil: // a follower never repeats an acknowledgement
 		w.count("doubled message") // it stays on its way
 	default:
 		w.net = slices.Delete(w.net, i, i+1)
@@ -185,6 +185,21 @@ func (w *World) ackWaitsForFetch(i int) bool {
 	return slices.ContainsFunc(w.net[:i], func(m *message) bool {
 		return m.fetch.uses(a.from, a.brokerEpoch, a.connection) && m.fetch.stage() == requestInFlight
 	})
+}
+
+// waitsForAck reports whether an acknowledgement of the same connection is ahead of a follower's fetch or acknowledgement. A leader
+// relies on that order: an acknowledgement that arrived after a newer position would lower the match offset for good.
+func (w *World) waitsForAck(i int) bool {
+	later := w.net[i]
+	return slices.ContainsFunc(w.net[:i], func(m *message) bool { return m.ack != nil && m.ack.sharesConnectionWith(later) })
+}
+
+// sharesConnectionWith reports whether a message is on its way to the leader over the connection of an acknowledgement.
+func (a *ackFrame) sharesConnectionWith(m *message) bool {
+	if m.ack != nil {
+		return m.ack.from == a.from && m.ack.brokerEpoch == a.brokerEpoch && m.ack.connection == a.connection
+	}
+	return m.fetch.uses(a.from, a.brokerEpoch, a.connection) && m.fetch.stage() == requestInFlight
 }
 
 // sendFetches sends a node's next fetch on each of its connections, unless enough are on their way.
