@@ -208,27 +208,14 @@ func betweenDamagedHeaders(b []byte, offset int64) bool {
 	return before && after
 }
 
-// canFindBatch reports whether a node has an intact batch with records at an offset, and is expected to find it. A batch between two
-// damaged headers counts as damaged. It stays in that damaged range when the front of the range is given up, although only the file that
-// was set aside then shows the first of those headers.
-func (n *node) canFindBatch(offset int64, epoch int32) bool {
-	files := n.segmentFiles(partitionDir)
-	hidesBatch := func(b []byte) bool { return betweenDamagedHeaders(b, offset) }
-	holdsOffset := func(d logstore.DamagedRange) bool { return d.From <= offset && offset < d.End }
-	knownAsDamaged := n.replica() != nil && slices.ContainsFunc(n.replica().Log().DamagedRanges(), holdsOffset)
-	if knownAsDamaged && slices.ContainsFunc(files, hidesBatch) {
-		return false
-	}
-	return len(findBatch(slices.DeleteFunc(files, hidesBatch), offset, epoch)) > record.HeaderSize
-}
-
 // checkGivenUp checks that no replica has an intact copy of a range that is given up (R2).
 func (w *World) checkGivenUp(r *metadata.LostRange) {
 	w.count("range given up")
 	for _, id := range w.partitionState().Replicas {
 		n := w.node(id)
 		for offset := max(r.From, w.tier.deleted); offset < r.End; offset++ {
-			if n.canFindBatch(offset, r.Epoch) {
+			files := slices.DeleteFunc(n.segmentFiles(partitionDir), func(b []byte) bool { return betweenDamagedHeaders(b, offset) })
+			if len(findBatch(files, offset, r.Epoch)) > record.HeaderSize {
 				w.fail("R2: offset %d of epoch %d is given up, but node %d has it", offset, r.Epoch, id)
 			}
 		}
