@@ -188,7 +188,7 @@ func (w *World) ackWaitsForFetch(i int) bool {
 }
 
 // waitsForAck reports whether an acknowledgement of the same connection is ahead of a follower's fetch or acknowledgement. A leader
-// relies on that order: an acknowledgement that arrived after a newer position would lower the match offset for good.
+// relies on that order: an acknowledgement that arrived after a newer position would lower the match offset permanently.
 func (w *World) waitsForAck(i int) bool {
 	later := w.net[i]
 	return slices.ContainsFunc(w.net[:i], func(m *message) bool { return m.ack != nil && m.ack.sharesConnectionWith(later) })
