@@ -258,6 +258,34 @@ func TestBatchInsideAValueIsNotTakenForTheNextOne(t *testing.T) {
 	}
 }
 
+func TestBatchBetweenTwoDamagedHeadersIsFoundByTheLengthBeforeIt(t *testing.T) {
+	const lengthPos, lengthEnd = 8, 12
+	for damagedByte := range int64(record.HeaderSize) {
+		d := newTestDir(t)
+		cfg := testConfig()
+		cfg.IndexIntervalBytes = 1 << 20 // no index entry ties a batch to its position
+		l := d.create(0, cfg)
+		appendN(t, l, 0, 4)
+		between := readAll(t, l, 2, 4, 1<<20)
+		batchSize := int64(len(between))
+		editFile(t, d.mem, l.view.Load().active().file, func(b []byte) []byte {
+			b[damagedByte] ^= 1
+			b[2*batchSize+magicPos] ^= 1
+			return b
+		})
+		d.now = d.now.Add(time.Minute)
+		scrub(t, l)
+		if lengthPos <= damagedByte && damagedByte < lengthEnd {
+			require.Equal(t, [][2]int64{{0, 6}}, rangeOffsets(l), "byte %d: nothing tells the batch from the content of a value", damagedByte)
+			continue
+		}
+		require.Equal(t, [][2]int64{{0, 2}, {4, 6}}, rangeOffsets(l), "byte %d", damagedByte)
+		require.NoError(t, l.GiveUp(l.DamagedRanges()[0], 2))
+		require.NoError(t, l.GiveUp(l.DamagedRanges()[0], 6))
+		require.Equal(t, slices.Concat(record.NewFiller(0, 1, 0), between, record.NewFiller(4, 5, 0)), readAll(t, l, 0, 6, 1<<20))
+	}
+}
+
 func TestRecoveryRejectsAnotherLogsBatchesOfAnotherEpoch(t *testing.T) {
 	for _, class := range []RestartClass{Clean, ProcessCrash} {
 		d, other := newTestDir(t), newTestDir(t).create(0, testConfig())

@@ -172,18 +172,44 @@ func (c *verifier) resume(damage boundary) (at boundary, ok bool) {
 	}
 }
 
-// resumeByLengths steps over batches of which only the content is damaged.
+// resumeByLengths steps over damaged batches whose lengths are still right.
 func (c *verifier) resumeByLengths(at boundary) (boundary, bool) {
 	for {
-		h, err := c.headerAt(at)
-		if err != nil {
+		next, ok := c.stepOver(at)
+		if !ok {
 			return at, false
 		}
-		at = boundaryAfter(&h, at.pos)
+		at = next
 		if _, err := c.batchAt(at); err == nil {
 			return at, true
 		}
 	}
+}
+
+// stepOver returns the boundary after the damaged batch that follows a boundary. A header has the number of its offsets twice, as the last
+// offset delta and as the record count. If the length leads to the base offset that either predicts, both that number and the length are
+// right, whatever else in the header is damaged. Otherwise only a valid header counts, because the next one may be the damaged one.
+func (c *verifier) stepOver(at boundary) (next boundary, ok bool) {
+	if h, ok := c.uncheckedHeader(at.pos); ok && h.Size() >= record.HeaderSize {
+		following, ok := c.uncheckedHeader(at.pos + h.Size())
+		offsets := following.BaseOffset - at.offset
+		predicted := offsets == int64(h.LastOffsetDelta)+1 || offsets == int64(h.Count)
+		if ok && offsets > 0 && predicted {
+			return boundary{at.pos + h.Size(), following.BaseOffset}, true
+		}
+	}
+	h, err := c.headerAt(at)
+	return boundaryAfter(&h, at.pos), err == nil
+}
+
+// uncheckedHeader returns the fields of the header at pos, valid or not. ok is false if it cannot be read.
+func (c *verifier) uncheckedHeader(pos int64) (h record.Header, ok bool) {
+	b, err := c.win.at(pos, record.HeaderSize)
+	if err != nil {
+		return h, false
+	}
+	h, _ = record.ParseHeader(b)
+	return h, true
 }
 
 const (

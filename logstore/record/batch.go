@@ -110,7 +110,7 @@ func (h *Header) DeleteHorizon() (int64, bool) {
 }
 
 // ParseHeader decodes the header at the start of b. It checks only that b is long enough, and that length and magic are
-// possible in a version 2 batch (else ErrCorruptBatch). Verify checks the checksum.
+// possible in a version 2 batch (else ErrCorruptBatch, with all fields as they were read). Verify checks the checksum.
 func ParseHeader(b []byte) (Header, error) {
 	var h Header
 	if len(b) < HeaderSize {
