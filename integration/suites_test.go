@@ -66,6 +66,13 @@ absent | ci | alone | | no-such-program | echo absent >>ran
 	require.Equal(t, "good\ngood\ngood\n", run("cat ran"), "uncommitted changes keep no result")
 }
 
+func TestCIEndsWithTheOutputOfItsFailures(t *testing.T) {
+	run := repositoryWithSuites(t, `bad  | ci | alone | | | echo want 1, got 2; echo '  7 s  ok    package'; false
+good | ci | alone | | | echo output of good
+`)
+	require.Contains(t, run("! tools/suites.sh ci"), "output of good\n\n=== bad has failed\nwant 1, got 2\nbad ")
+}
+
 func TestOnlySelectsTheSuitesOfOtherChecksToo(t *testing.T) {
 	run := repositoryWithSuites(t, `short | release-check | alone | | | echo short
 long  | nightly       | alone | | | echo long

@@ -107,6 +107,16 @@ run_all() { # name…
   done
 }
 
+# repeat_failures prints the end of each failed suite's log again, without the packages that passed. CI systems may keep only the last lines.
+repeat_failures() {
+  local name
+  for name in "${suites[@]}"; do
+    grep -qs ^failed "$results/$name" || continue
+    printf '\n=== %s has failed\n' "$name"
+    sed -E '/^( *[0-9]+ s  )?ok  /d' "$results/$name.log" | tail -n 80
+  done
+}
+
 report() {
   local name count=0 tolerated=0
   for name in "${suites[@]}"; do
@@ -142,4 +152,5 @@ done
 [ ${#runnable[@]} = 0 ] || make -s build-suites
 exec {pipe}<> <(:)
 run_all "${runnable[@]}"
+[ "$check" != ci ] || repeat_failures
 report
