@@ -4,6 +4,7 @@ package mutant
 var Stalls = []Mutant{
 	{"stallForcesTransfer", "a stuck leader is replaced although no successor has its acks=1 records", []Edit{
 		{control, `s.cause == causePreferred || s.cause.isStall()`, `s.cause == causePreferred`},
+		{control, `!s.isOptional() && !d.mustNotLead(p.Leader)`, `!s.isOptional() && !s.cause.isStall() && !d.mustNotLead(p.Leader)`},
 	}},
 	{"stuckLeaderWaitsForAll", "a stuck leader waits for a slow follower that it cannot remove from the ISR", []Edit{
 		{partition, `t.isStuck() || !termsOf(t.request).Optional`, `!termsOf(t.request).Optional`},
