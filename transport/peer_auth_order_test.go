@@ -11,9 +11,11 @@ import (
 	"github.com/stretchr/testify/require"
 )
 
-// stretchedOnce spares the tests most of the stretching.
+// stretchedOnce spares the tests most of the stretching. It stretches at once: on a busy machine that can outlast a handshake's timeout.
 var stretchedOnce = sync.OnceValue(func() *secretSet {
-	return NewSecretWith(SecretOptions{Cluster: "c"}, []byte("admin:admin")).current.Load()
+	set := NewSecretWith(SecretOptions{Cluster: "c"}, []byte("admin:admin")).current.Load()
+	_, _ = set.stretched() // each handshake gets the error again
+	return set
 })
 
 // secretOfKind returns the same secret as from a "file", as a "password", or as a password at the level that "requires" the dialer first.
