@@ -64,7 +64,8 @@ func Events() (all []Event) {
 		{Name: "durability", cause: (*pauseRun).changeDurability},
 		{Name: "kill", OnKafka: true, allClients: true, hitsAnyNode: true, cause: (*pauseRun).kill},
 		{Name: "hung-process", Waits: true, freezes: true, cause: (*pauseRun).hangProcess},
-		{Name: "hung-disk", Waits: true, diskRules: true, hitsAnyNode: true, cause: (*pauseRun).hangDisk},
+		// It runs alone. Other clusters that start on the same disk stall the healthy nodes too, and then no node is demoted at once.
+		{Name: "hung-disk", diskRules: true, hitsAnyNode: true, cause: (*pauseRun).hangDisk},
 	} {
 		slow := e
 		slow.Name += "-slow"

@@ -252,7 +252,7 @@ func (r *pauseRun) measure(ctx context.Context) (Pauses, error) {
 		observations = append(observations, o)
 		pauses.Cells = append(pauses.Cells, o.cell(window))
 	}
-	if r.Waits { // a hung leader would never serve the read-back, nor let a client close
+	if r.freezes || r.diskRules { // a hung leader would never serve the read-back, nor let a client close
 		if err := r.nodes.Kill(r.target); err != nil {
 			return Pauses{}, err
 		}
