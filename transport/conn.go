@@ -474,6 +474,9 @@ var (
 
 // decode checks a frame against the table.
 func (c *conn) decode(f *frame) (*Request, error) {
+	if !f.isProduce() {
+		f.detach() // see Request
+	}
 	if c.info.Bare {
 		c.info.Bare = false
 		token := kmsg.NewPtrSASLAuthenticateRequest()

@@ -2,6 +2,7 @@ package transport
 
 import (
 	"bufio"
+	"bytes"
 	"context"
 	"encoding/binary"
 	"errors"
@@ -43,6 +44,21 @@ func badFrame(reason, format string, args ...any) error {
 type frame struct {
 	b       []byte
 	charged int64
+	// detached means that b is not from the pool, and stays valid after the frame was released.
+	detached bool
+}
+
+// isProduce reports whether the frame's header names a Produce request.
+func (f *frame) isProduce() bool {
+	return len(f.b) >= 2 && kmsg.Key(binary.BigEndian.Uint16(f.b)) == kmsg.Produce
+}
+
+// detach moves the frame out of its pooled buffer.
+func (f *frame) detach() {
+	pooled := f.b
+	f.b = bytes.Clone(pooled)
+	f.detached = true
+	PutBuffer(pooled)
 }
 
 // reader reads the frames of one connection. It allocates for bytes that have arrived, never for a declared size, and extends the
@@ -216,7 +232,7 @@ func (f *frame) grow(want int) {
 
 // free releases a frame's buffer and its share of the budget.
 func (r *reader) free(f *frame) {
-	if f.b != nil {
+	if f.b != nil && !f.detached {
 		PutBuffer(f.b)
 	}
 	r.budget.release(f.charged)

@@ -12,8 +12,11 @@ import (
 	"cordwood/transport/internal/limit"
 )
 
-// Request is one decoded frame. Byte slices in Body alias the frame's buffer, which is given back after the response
-// was sent (or Wait returned); a handler that keeps bytes copies them.
+// Request is one decoded frame. Byte slices in Body, tagged fields included, alias the frame's buffer.
+//
+// Only the buffer of a Produce request is reused, once the frame is released: its handler is done with the records when it returns. Other
+// requests may wait in the queue of a coordinator or the controller after their handler has given up, so their bytes stay valid. They no
+// longer count in the memory budget then, so whoever stores a part of them copies it.
 type Request struct {
 	Key           int16
 	Version       int16
