@@ -91,7 +91,7 @@ func (opt options) first(ctx context.Context) (ok bool, err error) {
 		}
 		writeRow(os.Stdout, cells)
 	}
-	fmt.Println("\nCounted from the start of the program; for Java from its first call, not from the start of the JVM.")
+	fmt.Println("\nCounted from the start of the program; for Java from its first call, with the client's classes loaded.")
 	return ran > 0 && failed == 0, ctx.Err()
 }
 
@@ -194,13 +194,34 @@ func (j firstJob) fastest(ctx context.Context) (best time.Duration, err error) {
 		best.Seconds(), firstTries, j.opt.within)
 }
 
-// firstCall lets a Java program report when the JVM has started.
+// firstCall lets a Java program report when the JVM has started and has loaded the client's classes. Loading them takes seconds of CPU
+// time on a slow machine, whatever the cluster does. Nothing connects to the cluster before that line.
 const (
 	firstCall     = "first call"
 	firstCallCode = `public class FirstCall {
     public static void main(String[] args) throws Exception {
+        loadClient();
         System.out.println("` + firstCall + `");
         Program.main(args);
+    }
+
+    static void loadClient() throws Exception {
+        var location = org.apache.kafka.clients.producer.KafkaProducer.class.getProtectionDomain().getCodeSource().getLocation();
+        try (var jar = new java.util.jar.JarFile(new java.io.File(location.toURI()))) {
+            for (var entry : java.util.Collections.list(jar.entries())) {
+                String file = entry.getName();
+                if (!file.matches("org/apache/kafka/(clients|common)/.*[.]class")) {
+                    continue;
+                }
+                String name = file.replaceFirst("[.]class$", "").replace('/', '.');
+                try {
+                    // Reflection verifies the class. Its initializer is left to the program.
+                    Class.forName(name, false, FirstCall.class.getClassLoader()).getDeclaredConstructors();
+                } catch (LinkageError needsOptionalLibrary) {
+                    // A program that uses such a class fails when it does so.
+                }
+            }
+        }
     }
 }
 `
