@@ -16,7 +16,7 @@ import (
 //
 // Only the buffer of a Produce request is reused, once the frame is released: its handler is done with the records when it returns. Other
 // requests may wait in the queue of a coordinator or the controller after their handler has given up, so their bytes stay valid. They no
-// longer count in the memory budget then, so whoever stores a part of them copies it.
+// longer count in the memory budget then, so a caller that retains a part of them copies it.
 type Request struct {
 	Key           int16
 	Version       int16
