@@ -1,6 +1,7 @@
 package logstore
 
 import (
+	"crypto/sha256"
 	"fmt"
 	"io/fs"
 	"strings"
@@ -65,6 +66,45 @@ func TestStartAfterAPowerLossUnderLoadReadsOnlyTheNewestBatches(t *testing.T) {
 		require.Less(t, n.startOn(powerLoss(n), LossyPower), int64(5<<20), "of %d bytes, if the disk has %s", n.Size(), name)
 		n.requireStateOfItsBatches()
 	}
+}
+
+// A log with memory durability rolls without an fsync, so the disk may get the new segment before the end of the full one. That counts as
+// damage, which voids the durable point. docs/operate/sizing.md states the cost.
+func TestStartAfterAPowerLossThatToreASealedSegmentReadsNoOlderOne(t *testing.T) {
+	const segmentBytes, lostBytes = 8 << 20, 1 << 20
+	cfg := DefaultLogConfig()
+	cfg.SegmentBytes = segmentBytes
+	n := newMeteredNode(t, cfg)
+	for n.Size() < 6*segmentBytes-2*lostBytes {
+		n.growTo(n.EndOffset()+100, 0)
+	}
+	n.settle()
+	synced, tornBase := n.EndOffset(), n.view.Load().active().base
+	checksumBelow := func(end int64) [sha256.Size]byte { return sha256.Sum256(readAll(t, n.Log, 0, end, 1<<20)) }
+	syncedSum := checksumBelow(synced)
+	for n.view.Load().active().base == tornBase {
+		n.growTo(n.EndOffset()+100, 0)
+	}
+	n.d.mem = n.d.mem.Crash(vfs.CrashKeep, 0)
+	editFile(t, n.d.mem, n.file(resumeFile), func([]byte) []byte { return nil })
+	editFile(t, n.d.mem, segmentPath(n.path, tornBase, logSuffix), func(b []byte) []byte {
+		clear(b[len(b)-lostBytes:])
+		return b
+	})
+	n.d.boots++
+	n.openDir()
+
+	inspection, err := n.d.Inspect(t.Context(), 1, nil)
+	require.NoError(t, err)
+	found := inspection.Logs[0]
+	n.Log, err = found.Open(cfg, found.PlanRecovery(LossyPower, cfg.Disk))
+	require.NoError(t, err)
+
+	require.Less(t, n.disk.read.Load(), int64(4*segmentBytes+4*lostBytes))
+	require.GreaterOrEqual(t, n.EndOffset(), synced)
+	require.Equal(t, tornBase, n.view.Load().active().base)
+	require.Len(t, n.asideDirs(), 1)
+	require.Equal(t, syncedSum, checksumBelow(synced))
 }
 
 // The point that waits for the sync is long gone from the log's list by then.

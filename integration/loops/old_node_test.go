@@ -41,6 +41,10 @@ const (
 	readsOfAnyStart      = 4 << 20
 	readsOfRecentBytes   = 4 * recentBytes
 	readsOfASecondSeek   = oldPartitions * 3 << 20
+
+	// A power loss soon after a roll can take the end of the sealed segment. Recovery may copy that one aside, and then reads it for its
+	// index, its producers and its uncommitted markers.
+	readsOfATornSegment = 4
 )
 
 // oldTopics divide the records. The segments of "wide" have the default size, so that its active ones are large.
@@ -66,6 +70,7 @@ func (w work) String() string {
 
 type oldNodeFigures struct {
 	bytes, segments, memory                     int64
+	tornBytes                                   int64 // of the sealed segments whose end the power loss has taken
 	stop, kill, powerLoss, firstSeek, otherSeek work
 	newReplica                                  work
 }
@@ -75,16 +80,18 @@ func TestOldLargeNode(t *testing.T) {
 	e2e.OptIn(t, "old-node")
 	large := *oldNodeMB * 1e6
 	segmentBytes := max(large/oldNodeSegments, 1<<20)
-	table := NewTable("file system", "MB", "segments", "start after a stop", "after a kill", "after a power loss", "first seek", "second seek",
-		"new replica", "memory, MB")
+	table := NewTable("file system", "MB", "segments", "start after a stop", "after a kill", "after a power loss", "torn, MB",
+		"first seek", "second seek", "new replica", "memory, MB")
 	defer table.Print(os.Stdout)
 	measure := func(fileSystem string, bytes int64) (f oldNodeFigures) {
 		passed := t.Run(fmt.Sprint(fileSystem, " with ", bytes/1e6, " MB"), func(t *testing.T) {
 			f = newOldNode(t, fileSystem, bytes, segmentBytes).measure()
-			table.Add(fileSystem, f.bytes/1e6, f.segments, f.stop, f.kill, f.powerLoss, f.firstSeek, f.otherSeek, f.newReplica, f.memory/1e6)
+			table.Add(fileSystem, f.bytes/1e6, f.segments, f.stop, f.kill, f.powerLoss, f.tornBytes/1e6, f.firstSeek, f.otherSeek, f.newReplica,
+				f.memory/1e6)
+			crashAllowance := readsOfAnyStart + readsOfRecentBytes + f.segments*crashStartPerSegment
 			require.Less(t, f.stop.read, readsOfAnyStart+f.segments*cleanStartPerSegment, "after a stop")
-			require.Less(t, f.kill.read, readsOfAnyStart+readsOfRecentBytes+f.segments*crashStartPerSegment, "after a kill")
-			require.Less(t, f.powerLoss.read, readsOfAnyStart+readsOfRecentBytes+f.segments*crashStartPerSegment, "after a power loss")
+			require.Less(t, f.kill.read, crashAllowance, "after a kill")
+			require.Less(t, f.powerLoss.read, crashAllowance+readsOfATornSegment*f.tornBytes, "after a power loss")
 			require.Less(t, f.firstSeek.read, readsOfASecondSeek+f.segments*seekPerSegment, "the first seek")
 			require.Less(t, f.otherSeek.read, int64(readsOfASecondSeek), "the second seek")
 			require.Less(t, f.newReplica.read, 4*f.bytes, "the leader verifies each byte, reads ahead, and sends it")
@@ -225,6 +232,30 @@ func (n *oldNode) crashUnderLoad(aftermath func()) work {
 	return start
 }
 
+// activeSegments returns the path of each partition's last segment, by its directory.
+func (n *oldNode) activeSegments() map[string]string {
+	segments, err := filepath.Glob(filepath.Join(n.DataDir(), "*", "*.log"))
+	require.NoError(n.t, err)
+	active := map[string]string{}
+	for _, name := range segments { // in the order of their base offsets
+		active[filepath.Dir(name)] = name
+	}
+	return active
+}
+
+// tornBytes returns the size of the segments that were sealed before a power loss, and are active again.
+func (n *oldNode) tornBytes(activeBefore map[string]string) (bytes int64) {
+	for dir, name := range n.activeSegments() {
+		if name >= activeBefore[dir] {
+			continue
+		}
+		info, err := os.Stat(name)
+		require.NoError(n.t, err)
+		bytes += info.Size()
+	}
+	return bytes
+}
+
 // seek asks for the first record after a time in each partition of the largest topic.
 func (n *oldNode) seek(after time.Time, want kadm.ListedOffsets) work {
 	return n.costOf(func() {
@@ -285,10 +316,13 @@ func (n *oldNode) measure() (f oldNodeFigures) {
 	f.firstSeek = n.seek(seekTo, ends)
 	f.otherSeek = n.seek(seekTo, ends)
 	f.kill = n.crashUnderLoad(func() {})
+	var activeBefore map[string]string
 	f.powerLoss = n.crashUnderLoad(func() {
+		activeBefore = n.activeSegments()
 		failVolume(t, n.Node)
 		e2e.Exec(t, "mount", "-o", "loop", image(n.Node), n.DataDir())
 	})
+	f.tornBytes = n.tornBytes(activeBefore)
 	segments, err := filepath.Glob(filepath.Join(n.DataDir(), "*", "*.log"))
 	require.NoError(t, err)
 	for _, name := range segments {
