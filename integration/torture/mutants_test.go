@@ -45,9 +45,9 @@ var planted = []struct {
 	{"truncToHW", "killall", lost, "--period 2s --round-trip 50ms --duration 120s"},
 	{"offByOne", "kill,elect", []history.Kind{history.AckOffset}, ""},
 	// These append a record twice only if its leader changed after copying it but before acknowledging it, or if the answer was
-	// late.
+	// late. On loopback, a fault rarely begins within that moment, so the delay lengthens it.
 	{"lostProducers", "kill,elect", []history.Kind{history.Duplicate}, "--period 3s --clients 64 --rate 2000"},
-	{"noDedup", "pause", []history.Kind{history.Duplicate}, "--period 3s --clients 64 --rate 2000"},
+	{"noDedup", "kill,pause", []history.Kind{history.Duplicate}, "--period 3s --clients 64 --rate 2000 --round-trip 50ms"},
 	{"diskEarly", "powerall", lost, ""},
 	{"wLow", "isolate", lost, ""},
 	{"serveUnflushed", "isolate", []history.Kind{history.InconsistentOffsets, history.DirtyRead, history.AbortedRead, history.PollSkip,
