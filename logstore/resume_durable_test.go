@@ -100,7 +100,7 @@ func TestStartAfterAPowerLossThatToreASealedSegmentReadsNoOlderOne(t *testing.T)
 	n.Log, err = found.Open(cfg, found.PlanRecovery(LossyPower, cfg.Disk))
 	require.NoError(t, err)
 
-	require.Less(t, n.disk.read.Load(), int64(4*segmentBytes+4*lostBytes))
+	require.Less(t, n.disk.read.Load(), int64(4*segmentBytes))
 	require.GreaterOrEqual(t, n.EndOffset(), synced)
 	require.Equal(t, tornBase, n.view.Load().active().base)
 	require.Len(t, n.asideDirs(), 1)
