@@ -25,7 +25,7 @@ CMD ["serve"]
 FROM base AS prebuilt
 COPY bin/cordwood /cordwood
 
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

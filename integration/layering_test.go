@@ -48,10 +48,11 @@ var rules = []rule{
 		"it encodes and decodes messages, but neither decides nor sends"},
 	{"transport/certs", "", "listeners of every kind get their certificates from it"},
 	{"transport/certs/certstest", "transport/certs", "tests of ports make their certificates with it"},
+	{codec, "", "it knows only Kafka's messages"},
 	{"transport/internal/limit", "", "a semaphore does not know what it limits"},
 	{clientTraffic, "transport/dialect logstore/record fsm/pattern", "it counts what the handlers tell it"},
 	{"transport/login", "transport/internal/limit fsm/access", "nodes and their HTTP server check the same credentials with it"},
-	{"transport/api", clientTraffic + " transport/internal/limit fsm/ledger fsm/pattern " +
+	{"transport/api", clientTraffic + " " + codec + " transport/internal/limit fsm/ledger fsm/pattern " +
 		"transport transport/dialect transport/login logstore/record fsm/access fsm/metadata fsm/partition fsm/group fsm/txn fsm/share",
 		"handlers use logs and replicas only through the interfaces in deps.go"},
 	{"transport/api/apitest", "transport transport/api logstore/record fsm/metadata fsm/partition",
@@ -69,8 +70,8 @@ var rules = []rule{
 		"it shows what any client could learn, and asks with the rights of whoever looks"},
 	{"transport/schemas/internal/", "transport/schemas/internal/jsontree", "they convert the bytes that they are given"},
 	{"transport/schemas", "transport/schemas/internal/", "it reads what a schema registry describes, and knows no cluster"},
-	{"transport/rpc", "transport transport/certs", "it sends requests to other nodes and does not know what they mean"},
-	{"transport", "transport/internal/limit logstore/record transport/certs", "connections do not know what the requests on them mean"},
+	{"transport/rpc", codec + " transport transport/certs", "it sends requests to other nodes and does not know what they mean"},
+	{"transport", codec + " transport/internal/limit logstore/record transport/certs", "connections do not know what the requests on them mean"},
 
 	{"cluster/broker", "cluster/ transport/ configs fsm/access fsm/metadata fsm/control fsm/partition fsm/group fsm/txn " +
 		"fsm/ledger fsm/promise fsm/rejoin logstore/",
@@ -142,6 +143,8 @@ const textfile, logmsg, pageguard = "configs/textfile", "configs/logmsg", "confi
 const commandImports = "cmd/cordwood/internal/ configs transport/client fsm/metadata fsm/promise logstore/vfs"
 
 const diagnosis = "transport/internal/diagnosis"
+
+const codec = "transport/internal/codec"
 
 const clientTraffic = "transport/internal/traffic"
 

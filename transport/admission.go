@@ -8,6 +8,7 @@ import (
 
 	"github.com/twmb/franz-go/pkg/kmsg"
 
+	"cordwood/transport/internal/codec"
 	"cordwood/transport/internal/limit"
 )
 
@@ -109,7 +110,11 @@ func (c *conn) admitResponse(p *pending, flexible bool) ([]byte, error) {
 		return nil, err
 	}
 	p.observed.Errors = c.server.metrics.failures(p.req.Key, &p.resp)
-	buf := p.encode(GetBuffer(0), flexible)
+	buf, err := p.encode(GetBuffer(0), flexible)
+	if err != nil {
+		slots.Release()
+		return nil, err
+	}
 	size, class := int64(len(buf)), stageSmallResponse
 	if size > smallFrame {
 		class = stageLargeResponse
@@ -128,12 +133,19 @@ func (c *conn) admitResponse(p *pending, flexible bool) ([]byte, error) {
 		return nil, err
 	}
 	defer slots.Release()
-	return p.encode(make([]byte, 0, size), flexible), nil
+	buf, err = p.encode(make([]byte, 0, size), flexible)
+	if err != nil {
+		memory.release(size)
+	}
+	return buf, err
 }
 
 // encode writes the response's frame into the empty buffer buf.
-func (p *pending) encode(buf []byte, flexible bool) []byte {
-	buf = p.resp.Body.AppendTo(appendResponseHeader(buf, p.req.CorrelationID, flexible))
+func (p *pending) encode(buf []byte, flexible bool) ([]byte, error) {
+	buf, err := codec.AppendResponse(appendResponseHeader(buf, p.req.CorrelationID, flexible), p.resp.Body)
+	if err != nil {
+		return nil, &closedByHandler{reason: "long-string", detail: "the response to " + err.Error()}
+	}
 	binary.BigEndian.PutUint32(buf, uint32(len(buf)-4))
-	return buf
+	return buf, nil
 }

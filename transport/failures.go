@@ -3,6 +3,8 @@ package transport
 import (
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/transport/internal/codec"
 )
 
 // failures counts the errors of a response, and returns their number by code. Most responses have none.
@@ -28,7 +30,7 @@ func (m *metrics) failures(key int16, r *Response) (found map[int16]int) {
 			}
 		}
 	default:
-		eachError(body, count)
+		codec.EachError(body, count)
 	}
 	for code, n := range found {
 		m.errors.WithLabelValues(kmsg.NameForKey(key), errorName(code)).Add(float64(n))

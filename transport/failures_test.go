@@ -37,3 +37,16 @@ func TestCountsEveryErrorInAResponse(t *testing.T) {
 	fine := &Response{Body: &kmsg.ProduceResponse{Topics: sound}}
 	require.Zero(t, testing.AllocsPerRun(100, func() { m.failures(kmsg.Produce.Int16(), fine) }), "a produced batch costs nothing here")
 }
+
+// What is done for each item of a large question must not cost more than to decode it.
+func BenchmarkErrorsOfALargeResponse(b *testing.B) {
+	partitions := make([]kmsg.OffsetCommitResponseTopicPartition, 600_000)
+	for i := range partitions {
+		partitions[i].ErrorCode = int16(i%2) * 3
+	}
+	m := newMetrics(func() int64 { return 0 })
+	resp := &Response{Body: &kmsg.OffsetCommitResponse{Topics: []kmsg.OffsetCommitResponseTopic{{Partitions: partitions}}}}
+	for b.Loop() {
+		m.failures(kmsg.OffsetCommit.Int16(), resp)
+	}
+}

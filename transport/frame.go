@@ -8,11 +8,12 @@ import (
 	"errors"
 	"fmt"
 	"io"
-	"math"
 	"net"
 	"time"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
+
+	"cordwood/transport/internal/codec"
 )
 
 // Bounds of what a peer can make this side allocate.
@@ -23,9 +24,6 @@ const (
 	smallFrame        = 64 << 10 // frames up to here decode into little
 	decodeWeight      = 16       // decoded form of larger frames other than Produce, as a multiple of their bytes
 	maxNonRecordBytes = 16 << 20 // bytes of a frame that carries no records: an array of 1,000,000 names fits
-	// maxString is Kafka's limit on string length. Flexible versions could carry longer strings, but they would overflow the int16 length
-	// in records and older responses.
-	maxString = math.MaxInt16
 )
 
 // frameError is a protocol violation that closes the connection. reason is the label of cordwood_bad_frames_total.
@@ -334,11 +332,9 @@ func decode(table Table, b []byte, internal bool) (*Request, error) {
 	if err := readBody(body, rest); err != nil {
 		return nil, badFrame("body", "%s of version %d does not decode: %v", kmsg.NameForKey(h.key), h.version, err)
 	}
-	if len(rest) > maxString && body.IsFlexible() {
-		if n := longestString(body); n > maxString {
-			return nil, badFrame("body", "%s of version %d has a string of %d bytes, limit %d",
-				kmsg.NameForKey(h.key), h.version, n, maxString)
-		}
+	mayHaveLongString := len(rest) > codec.MaxString && body.IsFlexible()
+	if mayHaveLongString && codec.LongestString(body) > codec.MaxString {
+		return nil, badFrame("body", "%v", codec.TooLong(body))
 	}
 	return r, nil
 }

@@ -9,11 +9,11 @@ import (
 	"net"
 	"runtime"
 	"slices"
-	"strings"
 	"sync"
 	"testing"
 	"time"
 
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kmsg"
 )
 
@@ -103,8 +103,9 @@ func TestRefusesStringsThatKafkaCannotStore(t *testing.T) {
 		for n, fits := range map[int]bool{32767: true, 32768: false, 65536: false} {
 			req := kmsg.NewPtrJoinGroupRequest()
 			req.Version = 9
-			put(req, strings.Repeat("g", n))
+			put(req, "stand-in") // kmsg would not encode the long one
 			frame := kmsg.NewRequestFormatter().AppendRequest(nil, req, 1)
+			frame = bytes.Replace(frame, kbin.AppendCompactString(nil, "stand-in"), kbin.AppendCompactBytes(nil, bytes.Repeat([]byte("g"), n)), 1)
 			_, err := decode(everything{}, frame[4:], false)
 			var bad *frameError
 			if errors.As(err, &bad) == fits || fits && err != nil {

@@ -6,6 +6,8 @@ import (
 	"fmt"
 	"net"
 	"time"
+
+	"cordwood/transport/internal/codec"
 )
 
 // ProxiedClient is the client on whose behalf a node has opened a connection, such as a console user. The connection takes on the client's
@@ -30,7 +32,7 @@ func (a ProxiedClient) Introduce(conn net.Conn) error {
 	b = binary.BigEndian.AppendUint16(b, uint16(proxyKey))
 	b = append(b, 0, 0, 0, 0, 0, 0, 0xff, 0xff)
 	for _, s := range []string{a.Principal, a.Host} {
-		if len(s) > maxString {
+		if len(s) > codec.MaxString {
 			return fmt.Errorf("client principal or address too long: %d bytes", len(s))
 		}
 		b = binary.BigEndian.AppendUint16(b, uint16(len(s)))

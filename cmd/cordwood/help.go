@@ -104,8 +104,20 @@ func flagUsages(cmd *cobra.Command) string {
 	for parent := cmd.Parent(); parent != nil && parent.HasParent(); parent = parent.Parent() {
 		flags.AddFlagSet(parent.PersistentFlags())
 	}
-	return flags.FlagUsages()
+	shown := pflag.NewFlagSet(cmd.Name(), pflag.ContinueOnError)
+	shown.SortFlags = flags.SortFlags
+	flags.VisitAll(func(flag *pflag.Flag) {
+		copied := *flag
+		if flag.Value.Type() == "bool" {
+			copied.Value = plainSwitch{flag.Value}
+		}
+		shown.AddFlag(&copied)
+	})
+	return shown.FlagUsages()
 }
+
+// plainSwitch hides the method IsBoolFlag of a value, for which pflag would print [=true|false] after the name of every switch.
+type plainSwitch struct{ pflag.Value }
 
 func init() { // cobra keeps these in a global map without a lock
 	cobra.AddTemplateFunc("commandSections", commandSections)

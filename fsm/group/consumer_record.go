@@ -134,7 +134,9 @@ func (s *Shard) saveConsumer(g *Group, m *consumer) {
 	}
 	var viewer []byte
 	if v := m.subscription.viewer; v != (Viewer{}) {
-		viewer = kbin.AppendCompactString(kbin.AppendCompactString(nil, v.Principal), v.Host)
+		// A principal may exceed maxNameBytes, and kbin omits such a string. Compact bytes have the same encoding.
+		viewer = kbin.AppendCompactBytes(nil, []byte(v.Principal))
+		viewer = kbin.AppendCompactString(viewer, v.Host)
 	}
 	s.saveMemberRecord(memberKey, g, m, appendTags(b, taggedField{tagClassic, old}, taggedField{tagViewer, viewer}))
 }

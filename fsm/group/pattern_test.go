@@ -1,6 +1,7 @@
 package group
 
 import (
+	"strings"
 	"testing"
 
 	"github.com/stretchr/testify/require"
@@ -50,4 +51,18 @@ func TestPatternSelectsOnlyTopicsThatItsMemberMayDescribe(t *testing.T) {
 	reads(orders)
 	w.viewer = Viewer{} // it has become a super user
 	reads(orders, secret)
+}
+
+// A principal comes from a token or a certificate, so the limit on the strings of a request does not apply to it.
+func TestPatternOfAMemberWithALongPrincipalIsStored(t *testing.T) {
+	w := newWorld(t)
+	w.viewer = Viewer{"User:" + strings.Repeat("x", maxNameBytes), "10.0.0.7"}
+	a := w.reader("a")
+	a.pattern = new(".*")
+	w.settled(a)
+	w.restart()
+	require.Len(t, w.shard.groups, 1)
+	for _, g := range w.shard.groups {
+		require.Equal(t, w.viewer, g.consumers.members[0].subscription.viewer)
+	}
 }

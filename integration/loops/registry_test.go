@@ -14,7 +14,6 @@ import (
 	"sync"
 	"testing"
 
-	"github.com/confluentinc/confluent-kafka-go/v2/schemaregistry"
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kerr"
@@ -119,28 +118,28 @@ func requireRegistryTopicIsGuarded(t *testing.T, c *e2e.Cluster) {
 	require.Contains(t, c.CLIf("topic create other -c schema.registry.enable=true").Output(), "only for the topic _schemas")
 }
 
-// Confluent's Go client registers each format. The console and consume then decode a record with it.
+// A client registers a schema of each format. The console and consume then decode a record with it.
 func TestRegistryRoundTrips(t *testing.T) {
 	e2e.Parallel(t)
 	c := startRegistries(t, 1, harness.Options{})
-	registry, err := schemaregistry.NewClient(schemaregistry.NewConfig(c.RegistryURLs()[0]))
-	require.NoError(t, err)
+	registry := registryOf(t, c.Nodes[0])
 	c.CreateUnreplicated("orders", 1)
 	c.CLI("schema", "register", "item", schemaFile(t, "item.proto", `syntax = "proto3"; message Item { string name = 1; }`)).RequireExit(0)
 	for format, order := range map[string]struct {
 		schema, payload string
-		references      []schemaregistry.Reference
+		references      []sr.SchemaReference
 	}{
 		"AVRO": {schema: `{"type":"record","name":"Order","fields":[{"name":"item","type":
 			{"type":"record","name":"Item","fields":[{"name":"name","type":"string"}]}}]}`, payload: "\x06axe"},
 		"PROTOBUF": {`syntax = "proto3"; import "item.proto"; message Order { Item item = 1; }`, "\x00\x0a\x05\x0a\x03axe",
-			[]schemaregistry.Reference{{Name: "item.proto", Subject: "item", Version: 1}}},
+			[]sr.SchemaReference{{Name: "item.proto", Subject: "item", Version: 1}}},
 		"JSON": {schema: `{"type":"object"}`, payload: `{"item":{"name":"axe"}}`},
 	} {
-		info := schemaregistry.SchemaInfo{Schema: order.schema, SchemaType: format, References: order.references}
-		id, err := registry.Register(format, info, false)
+		schema := sr.Schema{Schema: order.schema, References: order.references}
+		require.NoError(t, schema.Type.UnmarshalText([]byte(format)))
+		registered, err := registry.CreateSchema(t.Context(), format, schema)
 		require.NoError(t, err)
-		c.Send("orders", 0, string([]byte{0, 0, 0, 0, byte(id)})+order.payload)
+		c.Send("orders", 0, string([]byte{0, 0, 0, 0, byte(registered.ID)})+order.payload)
 	}
 	decoded := slices.Collect(strings.Lines(c.CLI("consume", "orders", "-e", "--decode").RequireExit(0).Stdout))
 	body, err := c.Nodes[0].Get(t.Context(), "/v1/topics/orders/records")
@@ -165,14 +164,15 @@ func TestRegistryRoundTrips(t *testing.T) {
 	require.Contains(t, string(body), `"versions":[1],"compatibility":"BACKWARD","references":[],"schema":"{\n  \"type\": \"object\"\n}"`)
 }
 
-// The test reads its URL from ../kafka/testconf.json, and its schemas from ./test.
+// The test reads its URL from ../kafka/testconf.json, and its schemas from ./test. The package needs cgo, so it is built in the module
+// of the client matrix.
 func TestRegistryPassesTheTestOfConfluentsGoClient(t *testing.T) {
 	e2e.Parallel(t)
 	const pkg = "github.com/confluentinc/confluent-kafka-go/v2/schemaregistry"
 	dir := t.TempDir()
 	binary, work := filepath.Join(dir, "client.test"), filepath.Join(dir, "schemaregistry")
-	e2e.Exec(t, "go", "test", "-c", "-vet=off", "-o", binary, pkg)
-	source := strings.TrimSpace(e2e.Exec(t, "go", "list", "-f", "{{.Dir}}", pkg).Stdout)
+	e2e.Exec(t, "env", "CGO_ENABLED=1", "go", "test", "-C", "../clients", "-c", "-vet=off", "-o", binary, pkg)
+	source := strings.TrimSpace(e2e.Exec(t, "go", "list", "-C", "../clients", "-f", "{{.Dir}}", pkg).Stdout)
 	c := startRegistries(t, 1, harness.Options{})
 	require.NoError(t, os.Mkdir(work, 0o755))
 	require.NoError(t, os.Mkdir(filepath.Join(dir, "kafka"), 0o755))

@@ -12,6 +12,7 @@ import (
 	"cordwood/fsm/metadata"
 	"cordwood/transport"
 	"cordwood/transport/dialect"
+	"cordwood/transport/internal/codec"
 )
 
 // handleEnvelope serves a client request forwarded to the controller (KIP-590), as if it had arrived on the client's listener. If this node
@@ -56,7 +57,13 @@ func handleEnvelope(h *Handlers, _ context.Context, r *transport.Request) transp
 			resp.ErrorCode = kerr.InvalidRequest.Code
 			return resp
 		}
-		resp.ResponseData = encodeResponse(inner, innerResp.Body)
+		encoded, err := encodeResponse(inner, innerResp.Body)
+		if err != nil {
+			h.log.Warn("cannot encode the response to a forwarded request", "err", err)
+			resp.ErrorCode = kerr.UnknownServerError.Code // the request may have taken effect
+			return resp
+		}
+		resp.ResponseData = encoded
 		dialect.SetEnvelopeIndex(resp, h.Metadata.Image().Index())
 		return resp
 	})
@@ -68,12 +75,12 @@ func hasHeaderTags(req kmsg.Request) bool {
 }
 
 // encodeResponse encodes the response header and body, without the size prefix.
-func encodeResponse(r *transport.Request, resp kmsg.Response) []byte {
+func encodeResponse(r *transport.Request, resp kmsg.Response) ([]byte, error) {
 	b := binary.BigEndian.AppendUint32(nil, uint32(r.CorrelationID))
 	if hasHeaderTags(r.Body) {
 		b = append(b, 0)
 	}
-	return resp.AppendTo(b)
+	return codec.AppendResponse(b, resp)
 }
 
 // NewEnvelope wraps a client's request for the controller.

@@ -1,6 +1,7 @@
 package api_test
 
 import (
+	"net"
 	"strings"
 	"testing"
 	"time"
@@ -9,6 +10,7 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/fsm/metadata"
+	"cordwood/transport"
 	"cordwood/transport/api/apitest"
 )
 
@@ -80,7 +82,14 @@ func TestRejectsGroupSessionTooShortForConfiguredHeartbeats(t *testing.T) {
 // No group can have such a name, and every node would keep it in memory.
 func TestRejectsSettingsOfGroupWithEndlessName(t *testing.T) {
 	w := apitest.New(t, 1)
-	require.EqualValues(t, 24, edited(w, groupResource, strings.Repeat("g", 1<<15), setting, metadata.SettingGroupHeartbeat, "2000"))
+	req := &kmsg.IncrementalAlterConfigsRequest{Version: 1, Resources: []kmsg.IncrementalAlterConfigsRequestResource{{
+		ResourceType: groupResource, ResourceName: strings.Repeat("g", 1<<15),
+		Configs: []kmsg.IncrementalAlterConfigsRequestResourceConfig{{Name: metadata.SettingGroupHeartbeat, Op: setting, Value: new("2000")}},
+	}}}
+	// kmsg does not encode such a name, so the request goes straight to the handlers.
+	conn := &transport.ConnInfo{Listener: "external", Remote: &net.TCPAddr{}}
+	resp := w.Handlers.Handle(t.Context(), &transport.Request{Key: req.Key(), Version: req.Version, Body: req, Conn: conn}).Wait(t.Context())
+	require.EqualValues(t, 24, resp.Body.(*kmsg.IncrementalAlterConfigsResponse).Resources[0].ErrorCode)
 	require.Zero(t, edited(w, groupResource, strings.Repeat("g", 1<<15-1), setting, metadata.SettingGroupHeartbeat, "2000"))
 }
 

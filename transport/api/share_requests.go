@@ -8,6 +8,7 @@ import (
 
 	"cordwood/fsm/share"
 	"cordwood/transport"
+	"cordwood/transport/internal/codec"
 )
 
 // maxShareMemberID bounds what a share session stores. Clients send a UUID.
@@ -42,7 +43,10 @@ func shareErrorMessage(err error) *string {
 	if errors.Is(err, share.ErrSessionNotFound) {
 		return nil
 	}
-	return message(err)
+	if err == nil {
+		return nil
+	}
+	return new(codec.ShortenMessage(err.Error())) // ShareFetch is not encoded by codec.AppendResponse
 }
 
 // groupByTopic splits a list that is sorted by topic.

@@ -17,6 +17,7 @@ import (
 
 	"cordwood/transport"
 	"cordwood/transport/certs"
+	"cordwood/transport/internal/codec"
 )
 
 // Defaults of Options.
@@ -225,12 +226,16 @@ func (c *Conn) write(ctx context.Context, p *Pending, expectResponse bool) (*Pen
 	}
 	c.last++
 	p.correlation = c.last
+	buf, err := c.encode(transport.GetBuffer(0), p)
+	if err != nil {
+		return nil, fmt.Errorf("%w: %w", ErrNotSent, err)
+	}
 	if expectResponse {
 		if err := put(ctx, c, deadline, c.queue, p); err != nil {
+			transport.PutBuffer(buf)
 			return nil, fmt.Errorf("%w: %w", ErrNotSent, err)
 		}
 	}
-	buf := c.encode(transport.GetBuffer(0), p)
 	_ = c.raw.SetWriteDeadline(deadline)
 	n, err := c.raw.Write(buf)
 	transport.PutBuffer(buf)
@@ -284,7 +289,7 @@ func stopTimer(t *time.Timer) {
 }
 
 // encode appends the frame: size, request header, body.
-func (c *Conn) encode(b []byte, p *Pending) []byte {
+func (c *Conn) encode(b []byte, p *Pending) ([]byte, error) {
 	b = append(b, 0, 0, 0, 0)
 	b = binary.BigEndian.AppendUint16(b, uint16(p.req.Key()))
 	b = binary.BigEndian.AppendUint16(b, uint16(p.req.GetVersion()))
@@ -295,8 +300,11 @@ func (c *Conn) encode(b []byte, p *Pending) []byte {
 		b = append(b, 0)
 	}
 	b = p.req.AppendTo(b)
+	if b == nil {
+		return nil, codec.TooLong(p.req)
+	}
 	binary.BigEndian.PutUint32(b, uint32(len(b)-4))
-	return b
+	return b, nil
 }
 
 // Done is closed when the request has completed.

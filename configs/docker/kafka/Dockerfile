@@ -21,7 +21,7 @@ FROM debian:12-slim AS shells
 COPY configs/docker/kafka/shells.sh /
 RUN apt-get update && /shells.sh /shells
 
-FROM golang:1.26 AS build
+FROM golang:1.27 AS build
 WORKDIR /src
 COPY go.mod go.sum ./
 RUN go mod download

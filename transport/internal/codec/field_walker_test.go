@@ -1,4 +1,4 @@
-package transport
+package codec
 
 import (
 	"strings"
@@ -20,21 +20,8 @@ func TestFindsTheLongestStringWhereverItIs(t *testing.T) {
 		"nested":           &kmsg.CreateTopicsRequest{Topics: topics},
 		"beside a big one": &kmsg.FetchRequest{Topics: []kmsg.FetchRequestTopic{{Topic: long, Partitions: many}}},
 	} {
-		require.Equal(t, 1000, longestString(body), name)
+		require.Equal(t, 1000, LongestString(body), name)
 	}
-	require.Zero(t, longestString(&kmsg.FetchRequest{}))
-	require.Zero(t, longestString(&kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte(long)}), "bytes are no string")
-}
-
-// What is done for each item of a large question must not cost more than to decode it.
-func BenchmarkErrorsOfALargeResponse(b *testing.B) {
-	partitions := make([]kmsg.OffsetCommitResponseTopicPartition, 600_000)
-	for i := range partitions {
-		partitions[i].ErrorCode = int16(i%2) * 3
-	}
-	m := newMetrics(func() int64 { return 0 })
-	resp := &Response{Body: &kmsg.OffsetCommitResponse{Topics: []kmsg.OffsetCommitResponseTopic{{Partitions: partitions}}}}
-	for b.Loop() {
-		m.failures(kmsg.OffsetCommit.Int16(), resp)
-	}
+	require.Zero(t, LongestString(&kmsg.FetchRequest{}))
+	require.Zero(t, LongestString(&kmsg.SASLAuthenticateRequest{SASLAuthBytes: []byte(long)}), "bytes are no string")
 }

@@ -1,7 +1,8 @@
-package transport
+package codec
 
 import (
 	"reflect"
+	"strings"
 	"sync"
 
 	"github.com/twmb/franz-go/pkg/kmsg"
@@ -85,15 +86,19 @@ func (p *path) walk(v reflect.Value, f func(reflect.Value)) {
 var (
 	stringFields = fieldWalker{wanted: func(_ string, t reflect.Type) bool { return t.Kind() == reflect.String }}
 	errorFields  = fieldWalker{wanted: func(field string, t reflect.Type) bool { return field == "ErrorCode" && t.Kind() == reflect.Int16 }}
+
+	messageFields = fieldWalker{wanted: func(field string, t reflect.Type) bool {
+		return strings.HasSuffix(field, "ErrorMessage") && t.Kind() == reflect.String
+	}}
 )
 
-// longestString returns the length of the longest string in a decoded body.
-func longestString(body kmsg.Request) (n int) {
+// LongestString returns the length of the longest string in a body.
+func LongestString(body Message) (n int) {
 	stringFields.each(body, func(v reflect.Value) { n = max(n, v.Len()) })
 	return n
 }
 
-// eachError passes the error codes of a response to f, 0 included.
-func eachError(body kmsg.Response, f func(code int16)) {
+// EachError passes the error codes of a response to f, 0 included.
+func EachError(body kmsg.Response, f func(code int16)) {
 	errorFields.each(body, func(v reflect.Value) { f(int16(v.Int())) })
 }
