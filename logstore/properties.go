@@ -211,15 +211,15 @@ func decodePairs(b []byte, sep string) (map[string]string, error) {
 
 // parseDirName splits the name of a partition's directory, "<topic>-<partition>".
 func parseDirName(name string) (topicPartition, bool) {
-	i := strings.LastIndexByte(name, '-')
-	if i <= 0 || i == len(name)-1 {
+	topic, number, found := strings.CutLast(name, "-")
+	if !found || topic == "" {
 		return topicPartition{}, false
 	}
-	p, err := strconv.ParseInt(name[i+1:], 10, 32)
-	if err != nil || p < 0 || strconv.FormatInt(p, 10) != name[i+1:] {
+	p, err := strconv.ParseInt(number, 10, 32)
+	if err != nil || p < 0 || strconv.FormatInt(p, 10) != number {
 		return topicPartition{}, false
 	}
-	return topicPartition{name[:i], int32(p)}, true
+	return topicPartition{topic, int32(p)}, true
 }
 
 func (tp topicPartition) dirName() string { return tp.topic + "-" + strconv.Itoa(int(tp.partition)) }

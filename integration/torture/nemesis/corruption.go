@@ -139,12 +139,12 @@ func (s *Site) files(id int, in func(dir string) ([]string, error)) (names []str
 
 // topicOf returns the topic of a partition's directory; false: the directory is no partition's.
 func topicOf(dir string) (string, bool) {
-	i := strings.LastIndexByte(dir, '-')
-	if i < 0 {
+	topic, partition, found := strings.CutLast(dir, "-")
+	if !found {
 		return "", false
 	}
-	_, err := strconv.Atoi(dir[i+1:])
-	return dir[:i], err == nil
+	_, err := strconv.Atoi(partition)
+	return topic, err == nil
 }
 
 // flip flips some bits of a segment, in batches before the last one, and returns how many.

@@ -33,12 +33,12 @@ func (f *schemaFlags) read(file string) (s schemaclient.Schema, err error) {
 	}
 	for _, given := range f.references {
 		name, target, _ := strings.Cut(given, "=")
-		colon := strings.LastIndex(target, ":")
-		version, err := strconv.Atoi(target[colon+1:])
-		if name == "" || colon < 1 || err != nil {
+		subject, number, _ := strings.CutLast(target, ":")
+		version, err := strconv.Atoi(number)
+		if name == "" || subject == "" || err != nil {
 			return s, cli.Usage("--reference " + given + ": write NAME=SUBJECT:VERSION")
 		}
-		s.References = append(s.References, schemaclient.Reference{Name: name, Subject: target[:colon], Version: version})
+		s.References = append(s.References, schemaclient.Reference{Name: name, Subject: subject, Version: version})
 	}
 	s.Text, err = schemaclient.ReadFile(file)
 	return s, err

@@ -81,15 +81,15 @@ func (h *history) partition(p int32) *partitionState {
 
 // splitID splits an id, <tag>-<n>.
 func splitID(id string) (tag string, n int64, ok bool) {
-	i := strings.LastIndexByte(id, '-')
-	if i <= 0 {
+	tag, number, found := strings.CutLast(id, "-")
+	if !found || tag == "" {
 		return "", 0, false
 	}
-	n, err := strconv.ParseInt(id[i+1:], 10, 64)
-	if err != nil || n < 0 || id[i+1] == '+' {
+	n, err := strconv.ParseInt(number, 10, 64)
+	if err != nil || n < 0 || number[0] == '+' {
 		return "", 0, false
 	}
-	return id[:i], n, true
+	return tag, n, true
 }
 
 // readFile reads one file of produce --acked. If the writer was killed, the last line may have no newline; it is skipped with a note.
