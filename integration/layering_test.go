@@ -71,7 +71,8 @@ var rules = []rule{
 	{"transport/schemas/internal/", "transport/schemas/internal/jsontree", "they convert the bytes that they are given"},
 	{"transport/schemas", "transport/schemas/internal/", "it reads what a schema registry describes, and knows no cluster"},
 	{"transport/rpc", codec + " transport transport/certs", "it sends requests to other nodes and does not know what they mean"},
-	{"transport", codec + " transport/internal/limit logstore/record transport/certs", "connections do not know what the requests on them mean"},
+	{"transport", codec + " transport/internal/limit logstore/record transport/certs",
+		"connections do not know what the requests on them mean"},
 
 	{"cluster/broker", "cluster/ transport/ configs fsm/access fsm/metadata fsm/control fsm/partition fsm/group fsm/txn " +
 		"fsm/ledger fsm/promise fsm/rejoin logstore/",
