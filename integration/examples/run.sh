@@ -41,7 +41,7 @@ example_go() {
 example_python() {
   local bin=$cache/venv/bin
   enter_copy python
-  [ -x "$bin/pip" ] || python3 -m venv "$cache/venv"
+  "$root/integration/venv.sh" "$cache/venv"
   "$bin/pip" install -q --disable-pip-version-check --no-compile -r requirements.txt -r requirements-lint.txt
   "$bin/ruff" check -q .
   "$bin/ruff" format -q --check .
@@ -51,7 +51,7 @@ example_python() {
 
 example_node() {
   enter_copy node
-  npm ci --silent --no-audit --no-fund
+  npm ci --engine-strict --loglevel error --no-audit --no-fund
   npm run --silent check
   check node "${dev[@]}" npm test
 }
