@@ -17,6 +17,6 @@ BROWSER=${BROWSER:-$(command -v chromium chromium-browser google-chrome | head -
 mkdir -p "$cache"
 cp "$here"/{*.mjs,package.json,package-lock.json} "$cache"
 cd "$cache"
-cmp -s package-lock.json installed || { npm ci --no-audit --no-fund >npm.log 2>&1 && cp package-lock.json installed; } ||
+cmp -s package-lock.json installed || { npm ci --engine-strict --no-audit --no-fund >npm.log 2>&1 && cp package-lock.json installed; } ||
   { echo "cannot install what the test needs: see $cache/npm.log" >&2; exit 1; }
 BROWSER=$BROWSER ROOT=$root node "$program" "$@"
