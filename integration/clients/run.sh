@@ -2,8 +2,8 @@
 # Tests cordwood with many Kafka clients. It installs the clients into .cache/clients, starts three nodes, runs every client
 # and prints one table. Run "make build" first. Arguments are passed to the test program, for example: run.sh -only "sarama|kcat"
 #
-# It needs Go, and for some of the clients kcat, a C compiler, Python 3 with venv, Node 24 with npm, or Java with Maven. Clients
-# that cannot run are listed and fail the run, unless -skip-absent is given.
+# It needs Go, and for some of the clients kcat, a C compiler, the Python of .python-version, Node 26 with npm, or Java 25 with
+# Maven 3.10. Clients that cannot run are listed and fail the run, unless -skip-absent is given.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../.." && pwd)
@@ -32,7 +32,7 @@ if [ -n "$kafka" ]; then
 fi
 
 python=$cache/python/bin/python
-if ! { [ -x "$python" ] || python3 -m venv "$cache/python"; } >"$cache/python.log" 2>&1 ||
+if ! "$root/integration/venv.sh" "$cache/python" >"$cache/python.log" 2>&1 ||
   ! "$python" -m pip install -q --disable-pip-version-check -r "$here/python/requirements.txt" >>"$cache/python.log" 2>&1; then
   missing "Python, or its package confluent-kafka (see $cache/python.log)"
   python=
@@ -45,7 +45,7 @@ node_client() { # directory; prints the path of the client, or nothing
   cp "$here/$1"/{client.js,package.json,package-lock.json} "$dir"
   if ! cmp -s "$dir/package-lock.json" "$dir/installed"; then
     if ! (cd "$dir" && npm ci --engine-strict --no-audit --no-fund) >"$dir.log" 2>&1; then
-      missing "a recent Node with npm, or the packages of $1 (see $dir.log)"
+      missing "Node 26 with npm, or the packages of $1 (see $dir.log)"
       return
     fi
     cp "$dir/package-lock.json" "$dir/installed"

@@ -4,6 +4,8 @@
 
 const fs = require('node:fs')
 const readline = require('node:readline')
+const { promisify } = require('node:util')
+const zlib = require('node:zlib')
 
 const BATCH = 500 // records in one request
 
@@ -18,15 +20,14 @@ const { Kafka, CompressionTypes, CompressionCodecs, logLevel } = kafkajs
 
 // The codecs that kafkajs leaves to others.
 const lz4 = require('lz4-napi')
-const zstd = require('@mongodb-js/zstd')
 CompressionCodecs[CompressionTypes.Snappy] = require('kafkajs-snappy')
 CompressionCodecs[CompressionTypes.LZ4] = () => ({
   compress: (encoder) => lz4.compressFrame(encoder.buffer),
   decompress: (buffer) => lz4.decompressFrame(buffer),
 })
 CompressionCodecs[CompressionTypes.ZSTD] = () => ({
-  compress: (encoder) => zstd.compress(encoder.buffer),
-  decompress: (buffer) => zstd.decompress(buffer),
+  compress: (encoder) => promisify(zlib.zstdCompress)(encoder.buffer),
+  decompress: (buffer) => promisify(zlib.zstdDecompress)(buffer),
 })
 
 const types = {

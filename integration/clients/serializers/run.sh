@@ -1,7 +1,7 @@
 #!/bin/bash
 # Tests the schema registry with Confluent's serializers for Python, Go and JavaScript. Each language writes one record in each format,
 # and every language reads it. The Protobuf message is google.protobuf.compiler.Version, for which all three have generated code.
-# It installs the clients into .cache/serializers, and needs Python 3 with venv, a C compiler, and Node with npm.
+# It installs the clients into .cache/serializers, and needs the Python of .python-version, a C compiler, and Node 26 with npm.
 set -euo pipefail
 here=$(cd "$(dirname "$0")" && pwd)
 root=$(cd "$here/../../.." && pwd)
@@ -9,11 +9,11 @@ cache=$root/.cache/serializers
 
 if [ "${1:-}" != inside ]; then
   mkdir -p "$cache/node"
-  [ -x "$cache/python/bin/python" ] || python3 -m venv "$cache/python"
+  "$root/integration/venv.sh" "$cache/python"
   "$cache/python/bin/python" -m pip install -q --disable-pip-version-check -r "$here/requirements.txt"
   cp "$here"/node/* "$cache/node" # Node looks for packages next to the client
   if ! cmp -s "$cache/node/package-lock.json" "$cache/node/installed"; then
-    (cd "$cache/node" && npm ci --ignore-scripts --no-audit --no-fund --loglevel error && cp package-lock.json installed)
+    (cd "$cache/node" && npm ci --engine-strict --ignore-scripts --no-audit --no-fund --loglevel error && cp package-lock.json installed)
   fi
   CGO_ENABLED=1 go build -C "$here" -trimpath -o "$cache/go" .
   exec "$root/bin/cordwood" dev --nodes 3 --registry -- "$here/run.sh" inside
