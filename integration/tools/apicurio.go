@@ -7,10 +7,8 @@ import (
 	"errors"
 	"fmt"
 	"net/http"
-	"os"
 	"os/exec"
 	"path/filepath"
-	"regexp"
 	"slices"
 	"strconv"
 	"time"
@@ -23,7 +21,7 @@ var apicurio = tool{
 	name: "apicurio", title: "Apicurio Registry", version: "3.3.3",
 	use:      "two nodes keep Avro schemas in Kafka; confluent-kafka writes and reads with them, also after cordwood schema import",
 	archives: []string{"io.apicurio:apicurio-registry-app:3.3.3:tar.gz:all"},
-	wheels:   []string{"confluent-kafka[avro,schemaregistry]==2.16.1"},
+	wheels:   []string{"confluent-kafka[avro,schemaregistry]==2.16.2"},
 	nodes: func(o *harness.Options) error {
 		o.Registry = true
 		return nil
@@ -34,18 +32,13 @@ var apicurio = tool{
 	},
 }
 
-const schemasJava = 21 // the oldest Java that Apicurio runs with
-
 // schemas lets a client write and read through the nodes of a registry.
 type schemas struct {
 	*stage
-	java, program string
+	program string
 }
 
 func (a *schemas) run(ctx context.Context) (err error) {
-	if a.java, err = newerJava(schemasJava); err != nil {
-		return err
-	}
 	a.program = filepath.Join(a.installed, "apicurio-registry-app", "quarkus-run.jar")
 	// Apicurio would create its topics with one replica.
 	for _, topic := range []string{"kafkasql-journal", "kafkasql-snapshots"} {
@@ -106,42 +99,13 @@ func (a *schemas) migrate(ctx context.Context, from string) error {
 	return a.check(ctx, own[1], 1000)
 }
 
-var javaRelease = regexp.MustCompile(`(?m)^JAVA_VERSION="(\d+)`)
-
-// newerJava returns the path of a Java of at least a version.
-func newerJava(version int) (string, error) {
-	var homes []string
-	if home := os.Getenv("JAVA_HOME"); home != "" {
-		homes = append(homes, home)
-	}
-	for _, pattern := range []string{"/usr/lib/jvm/*", "/opt/*"} {
-		found, err := filepath.Glob(pattern)
-		if err != nil {
-			return "", err
-		}
-		homes = append(homes, found...)
-	}
-	for _, home := range homes {
-		release, err := os.ReadFile(filepath.Join(home, "release"))
-		if err != nil {
-			continue // no Java
-		}
-		if m := javaRelease.FindSubmatch(release); m != nil {
-			if v, err := strconv.Atoi(string(m[1])); err == nil && v >= version {
-				return filepath.Join(home, "bin", "java"), nil
-			}
-		}
-	}
-	return "", absent{fmt.Sprintf("Java %d or newer", version)}
-}
-
 // startNode starts a node of the registry and waits until it responds.
 func (a *schemas) startNode(ctx context.Context, name string) (p *process, url string, err error) {
 	ports, err := harness.FreePorts(2)
 	if err != nil {
 		return nil, "", err
 	}
-	command := slices.Concat([]string{a.java}, javaFlags, []string{
+	command := slices.Concat([]string{"java"}, javaFlags, []string{
 		"-Dapicurio.storage.kind=kafkasql",
 		"-Dapicurio.kafkasql.bootstrap.servers=" + a.seeds,
 		"-Dapicurio.kafkasql.topic=kafkasql-journal",

@@ -38,7 +38,7 @@ func TestFindsChangesOutOfOrder(t *testing.T) {
 
 func TestTableReportsWhatFailed(t *testing.T) {
 	require.Equal(t, "**miss**", row{fault: errMissed}.verdict())
-	require.Equal(t, "not installed: Java 21 or newer", row{fault: absent{"Java 21 or newer"}}.verdict())
+	require.Equal(t, "not installed: mvn", row{fault: absent{"mvn"}}.verdict())
 	once := tool{once: "a setting"}
 	require.Equal(t, "off", row{tool: once}.exactlyOnce())
 	require.Equal(t, "a setting", row{tool: once.withEOS()}.exactlyOnce())

@@ -21,11 +21,11 @@ import (
 )
 
 var connect = tool{
-	name: "connect", title: "Kafka Connect", version: "4.4.0 with Debezium 3.7.1",
+	name: "connect", title: "Kafka Connect", version: "4.4.0 with Debezium 3.8.0",
 	use: "two workers copy the changes of a PostgreSQL table into a compacted topic",
 	jars: []string{"org.apache.kafka:connect-runtime:4.4.0", "org.apache.kafka:connect-json:4.4.0", "org.apache.kafka:kafka-tools:4.4.0",
-		"org.apache.logging.log4j:log4j-slf4j-impl:2.25.3", "org.apache.logging.log4j:log4j-core:2.25.3"},
-	archives: []string{"io.debezium:debezium-connector-postgres:3.7.1.Final:tar.gz:plugin"},
+		"org.apache.logging.log4j:log4j-slf4j-impl:2.26.1", "org.apache.logging.log4j:log4j-core:2.26.1"},
+	archives: []string{"io.debezium:debezium-connector-postgres:3.8.0.Final:tar.gz:plugin"},
 	once:     "exactly.once.source.support=enabled",
 	run: func(ctx context.Context, s *stage) error {
 		c := changes{stage: s, workers: map[string]*process{}}

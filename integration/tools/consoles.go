@@ -134,7 +134,7 @@ func (s *stage) consoleChanges(ctx context.Context) error {
 var kafbat = tool{
 	name: "kafbat", title: "kafbat UI, AKHQ", version: "",
 	use: "their calls of Kafka's AdminClient 4.4", played: true,
-	jars: []string{"org.apache.kafka:kafka-clients:4.4.0", "org.slf4j:slf4j-simple:1.7.36"},
+	jars: []string{"org.apache.kafka:kafka-clients:4.4.0", "org.slf4j:slf4j-api:2.0.20", "org.slf4j:slf4j-simple:2.0.20"},
 	run: func(ctx context.Context, s *stage) error {
 		if err := s.compile(ctx, "Console"); err != nil {
 			return err

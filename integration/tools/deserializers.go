@@ -10,9 +10,9 @@ import (
 )
 
 var deserializers = tool{
-	name: "deserializers", title: "Confluent's Python deserializers", version: "2.16.1",
+	name: "deserializers", title: "Confluent's Python deserializers", version: "2.16.2",
 	use:    "read the random Avro, Protobuf and JSON Schema values that cordwood produce encodes",
-	wheels: []string{"confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.1", "grpcio-tools==1.86.1"},
+	wheels: []string{"confluent-kafka[avro,json,protobuf,schemaregistry]==2.16.2", "grpcio-tools==1.86.1"},
 	nodes: func(o *harness.Options) error {
 		o.Registry = true
 		return nil

@@ -6,9 +6,9 @@ import (
 )
 
 var faust = tool{
-	name: "faust", title: "Faust", version: "0.15.3",
+	name: "faust", title: "Faust", version: "0.15.6",
 	use:    "two workers count words in a table",
-	wheels: []string{"faust-streaming[rocksdb]==0.15.3", "aiokafka[snappy]==0.14.0"},
+	wheels: []string{"faust-streaming[rocksdict]==0.15.6", "aiokafka[snappy]==0.15.0"},
 	run: func(ctx context.Context, s *stage) error {
 		w := wordCount{group: "words", start: func(ctx context.Context) (func() error, error) {
 			return s.pair(ctx, "words", func(name string) []string {

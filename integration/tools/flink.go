@@ -10,7 +10,8 @@ var flink = tool{
 	name: "flink", title: "Flink", version: "2.3.0",
 	use: "two task managers count words",
 	jars: []string{"org.apache.flink:flink-clients:2.3.0", "org.apache.flink:flink-streaming-java:2.3.0",
-		"org.apache.flink:flink-connector-base:2.3.0", "org.apache.flink:flink-connector-kafka:5.0.0-2.2", "org.slf4j:slf4j-simple:1.7.36"},
+		"org.apache.flink:flink-connector-base:2.3.0", "org.apache.flink:flink-connector-kafka:5.0.0-2.2",
+		"org.slf4j:slf4j-api:2.0.20", "org.slf4j:slf4j-simple:2.0.20"},
 	once: "DeliveryGuarantee.EXACTLY_ONCE",
 	run: func(ctx context.Context, s *stage) error {
 		if err := s.compile(ctx, "FlinkWords"); err != nil {

@@ -23,11 +23,20 @@ func (a absent) Error() string { return "not installed: " + a.need }
 const downloadTimeout = 15 * time.Minute
 
 // install downloads what the program needs into a directory of the cache, unless the very same is there.
-func (t tool) install(ctx context.Context, cache string) (dir string, err error) {
-	dir = filepath.Join(cache, t.name)
+func (t tool) install(ctx context.Context, opt options) (dir string, err error) {
+	dir = filepath.Join(opt.cache, t.name)
 	wanted := strings.Join(slices.Concat(t.jars, t.archives, t.wheels), "\n")
 	if wanted == "" {
 		return "", nil
+	}
+	var python string
+	if len(t.wheels) > 0 {
+		version, err := os.ReadFile(filepath.Join(opt.sources, "..", "..", ".python-version"))
+		if err != nil {
+			return "", err
+		}
+		python = "python" + strings.TrimSpace(string(version))
+		wanted += "\n" + python
 	}
 	stamp := filepath.Join(dir, "installed")
 	if had, err := os.ReadFile(stamp); err == nil && string(had) == wanted {
@@ -45,7 +54,7 @@ func (t tool) install(ctx context.Context, cache string) (dir string, err error)
 		err = errors.Join(err, unpack(ctx, a, dir))
 	}
 	if len(t.wheels) > 0 {
-		err = errors.Join(err, makeVenv(ctx, t.wheels, filepath.Join(dir, "python")))
+		err = errors.Join(err, makeVenv(ctx, python, t.wheels, filepath.Join(dir, "python")))
 	}
 	if err != nil {
 		return "", err
@@ -103,8 +112,8 @@ func unpack(ctx context.Context, archive, dir string) error {
 }
 
 // makeVenv installs packages of PyPI into a virtual environment.
-func makeVenv(ctx context.Context, packages []string, dir string) error {
-	if err := run(ctx, "python3", "-m", "venv", dir); err != nil {
+func makeVenv(ctx context.Context, python string, packages []string, dir string) error {
+	if err := run(ctx, python, "-m", "venv", dir); err != nil {
 		return err
 	}
 	args := append([]string{"-m", "pip", "install", "-q", "--disable-pip-version-check"}, packages...)

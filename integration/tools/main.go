@@ -83,7 +83,7 @@ func (opt options) run(ctx context.Context) error {
 		var all error
 		for _, t := range chosen {
 			progress("%s", t.title)
-			_, err := t.install(ctx, opt.cache)
+			_, err := t.install(ctx, opt)
 			all = errors.Join(all, err)
 		}
 		return all

@@ -31,7 +31,7 @@ var migrations = []tool{
 	{
 		name: "migrate-4.4", title: "Migration from Kafka", version: "4.4.0",
 		use:  "the same clients move after faults, and keep their passwords",
-		jars: streams.jars, wheels: []string{"confluent-kafka==2.16.1"}, once: streams.once, eos: true,
+		jars: streams.jars, wheels: []string{"confluent-kafka==2.16.2"}, once: streams.once, eos: true,
 		nodes: secureNodes, run: migrateFromKRaft,
 	},
 }

@@ -16,10 +16,10 @@ import (
 )
 
 var mirror = tool{
-	name: "mirror", title: "MirrorMaker 2", version: "4.3.2",
+	name: "mirror", title: "MirrorMaker 2", version: "4.4.0",
 	use: "two processes copy a topic and a group's offsets from Apache Kafka 4.4",
-	jars: []string{"org.apache.kafka:connect-mirror:4.3.2",
-		"org.apache.logging.log4j:log4j-slf4j-impl:2.25.3", "org.apache.logging.log4j:log4j-core:2.25.3"},
+	jars: []string{"org.apache.kafka:connect-mirror:4.4.0",
+		"org.apache.logging.log4j:log4j-slf4j-impl:2.26.1", "org.apache.logging.log4j:log4j-core:2.26.1"},
 	once: "exactly.once.source.support=enabled",
 	run: func(ctx context.Context, s *stage) error {
 		m := mirrored{stage: s}

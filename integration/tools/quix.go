@@ -6,9 +6,9 @@ import (
 )
 
 var quix = tool{
-	name: "quix", title: "Quix Streams", version: "3.28.1",
+	name: "quix", title: "Quix Streams", version: "3.28.2",
 	use:    "two processes count words with state",
-	wheels: []string{"quixstreams==3.28.1"},
+	wheels: []string{"quixstreams==3.28.2"},
 	once:   "processing_guarantee=exactly-once",
 	run: func(ctx context.Context, s *stage) error {
 		guarantee := "at-least-once"

@@ -14,7 +14,7 @@ import (
 var spark = tool{
 	name: "spark", title: "Spark Streaming", version: "4.3.0",
 	use: "a direct stream reads while a leader is killed under load",
-	jars: []string{"org.slf4j:slf4j-api:2.0.17", "org.apache.spark:spark-streaming_2.13:4.3.0",
+	jars: []string{"org.slf4j:slf4j-api:2.0.20", "org.apache.spark:spark-streaming_2.13:4.3.0",
 		"org.apache.spark:spark-streaming-kafka-0-10_2.13:4.3.0"},
 	run: func(ctx context.Context, s *stage) error { return (&directStream{stage: s}).run(ctx) },
 }

@@ -9,9 +9,9 @@ import (
 )
 
 var spring = tool{
-	name: "spring", title: "Spring Kafka", version: "4.2.0",
+	name: "spring", title: "Spring Kafka", version: "4.2.1",
 	use:  "a listener with retry and dead-letter topics, in two processes",
-	jars: []string{"org.springframework.kafka:spring-kafka:4.2.0", "org.slf4j:slf4j-simple:2.0.17"},
+	jars: []string{"org.springframework.kafka:spring-kafka:4.2.1", "org.slf4j:slf4j-simple:2.0.20"},
 	once: "KafkaTransactionManager",
 	run: func(ctx context.Context, s *stage) error {
 		o := orders{stage: s}

@@ -283,9 +283,9 @@ func (s *stage) java(args ...string) []string {
 		[]string{"-cp", filepath.Join(s.installed, "jars", "*") + ":" + s.dir}, args)
 }
 
-// javaFlags let two processes start soon on two cores.
+// javaFlags let two processes start soon on two cores, and load the native libraries of the codecs and of RocksDB.
 var javaFlags = []string{"-XX:+UseSerialGC", "-XX:TieredStopAtLevel=1", "-Xmx256m", "-Dlog4j2.level=warn",
-	"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn"}
+	"-Dorg.slf4j.simpleLogger.defaultLogLevel=warn", "--enable-native-access=ALL-UNNAMED"}
 
 // compile compiles a program of java/ for this stage.
 func (s *stage) compile(ctx context.Context, name string) error {

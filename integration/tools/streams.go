@@ -13,7 +13,7 @@ import (
 var streams = tool{
 	name: "streams", title: "Kafka Streams", version: "4.4.0",
 	use:  "two instances count words",
-	jars: []string{"org.apache.kafka:kafka-streams:4.4.0", "org.slf4j:slf4j-simple:1.7.36"},
+	jars: []string{"org.apache.kafka:kafka-streams:4.4.0", "org.slf4j:slf4j-api:2.0.20", "org.slf4j:slf4j-simple:2.0.20"},
 	once: "processing.guarantee=exactly_once_v2",
 	run: func(ctx context.Context, s *stage) error {
 		if err := s.compile(ctx, "WordCount"); err != nil {

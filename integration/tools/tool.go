@@ -74,7 +74,7 @@ func (t tool) do(ctx context.Context, opt options, dir string) (r row) {
 	ctx, cancel := context.WithTimeout(ctx, toolTimeout)
 	defer cancel()
 	r.tool = t
-	installed, err := t.install(ctx, opt.cache)
+	installed, err := t.install(ctx, opt)
 	if err != nil {
 		r.fault = err
 		return r
