@@ -23,7 +23,7 @@ jobs:
     runs-on: ubuntu-24.04
     timeout-minutes: 360 # the limit of a hosted job
     steps:
-      - uses: actions/checkout@v5
+      - uses: actions/checkout@v7
         with:
           fetch-depth: 0 # some suites build earlier releases
           persist-credentials: false
@@ -35,7 +35,7 @@ jobs:
       # decides which passes still hold, and starts with the suite that has gone longest without one.
       - name: Restore the results of earlier runs
         id: restore
-        uses: actions/cache/restore@v4
+        uses: actions/cache/restore@v6
         with:
           path: .cache/nightly
           key: nightly-${{ github.run_id }}-${{ github.run_attempt }}
@@ -57,14 +57,14 @@ jobs:
 
       - name: Save the results
         if: always() && steps.restore.outcome == 'success'
-        uses: actions/cache/save@v4
+        uses: actions/cache/save@v6
         with:
           path: .cache/nightly
           key: ${{ steps.restore.outputs.cache-primary-key }}
 
       - name: Upload the logs
         if: always()
-        uses: actions/upload-artifact@v4
+        uses: actions/upload-artifact@v7
         with:
           name: nightly-logs-${{ github.run_attempt }}
           path: .cache/nightly
