@@ -14,6 +14,7 @@ import (
 
 	"github.com/IBM/sarama"
 	"github.com/segmentio/kafka-go"
+	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kgo"
 )
 
@@ -76,6 +77,13 @@ func (r *report) flush() error {
 	return r.out.Flush()
 }
 
+// isInterruptedJoin reports whether a classic group changed to the consumer protocol while this member's JoinGroup was waiting. Kafka
+// responds with the same error. franz-go reports it to the application, and joins again.
+func isInterruptedJoin(err error) bool {
+	session, ok := errors.AsType[*kgo.ErrGroupSession](err)
+	return ok && errors.Is(session, kerr.RebalanceInProgress)
+}
+
 // franzMember commits after each poll, before the partitions can go to another member.
 func franzMember(balancer kgo.GroupBalancer, also ...kgo.Opt) func(context.Context, Membership, *report) error {
 	return func(ctx context.Context, m Membership, out *report) error {
@@ -88,8 +96,10 @@ func franzMember(balancer kgo.GroupBalancer, also ...kgo.Opt) func(context.Conte
 		defer client.CloseAllowingRebalance()
 		for {
 			fetches := client.PollRecords(ctx, 100)
-			if err := fetches.Err(); err != nil {
-				return err
+			for _, failed := range fetches.Errors() {
+				if !isInterruptedJoin(failed.Err) {
+					return failed.Err
+				}
 			}
 			fetches.EachRecord(func(r *kgo.Record) { out.read(r.Partition, r.Offset, r.Key, r.Value) })
 			if err := out.flush(); err != nil {
