@@ -64,6 +64,9 @@ func (o *Options) probeSeeds(ctx context.Context, k *kgo.Client) error {
 		wg.Go(func() {
 			for {
 				err := o.probeSeed(probeCtx, b, o.Seeds[i])
+				if err != nil && hasEnded(probeCtx) {
+					return // the error of an interrupted probe would replace the reason that an earlier one has found
+				}
 				select {
 				case outcomes <- outcome{i, err}:
 				case <-probeCtx.Done():
@@ -113,6 +116,12 @@ func (o *Options) probeSeeds(ctx context.Context, k *kgo.Client) error {
 			reported = o.reportSeeds(seeds)
 		}
 	}
+}
+
+// hasEnded also looks at the deadline, because a dialer can notice that before ctx does.
+func hasEnded(ctx context.Context) bool {
+	deadline, ok := ctx.Deadline()
+	return ctx.Err() != nil || ok && !time.Now().Before(deadline)
 }
 
 // probeSeed sends one Metadata request to a seed.
