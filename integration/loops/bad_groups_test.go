@@ -3,6 +3,7 @@
 package loops
 
 import (
+	"bytes"
 	"cmp"
 	"errors"
 	"fmt"
@@ -14,6 +15,7 @@ import (
 	"time"
 
 	"github.com/stretchr/testify/require"
+	"github.com/twmb/franz-go/pkg/kbin"
 	"github.com/twmb/franz-go/pkg/kerr"
 	"github.com/twmb/franz-go/pkg/kmsg"
 
@@ -55,9 +57,20 @@ func TestBadRequestsLeaveGroupsAlone(t *testing.T) {
 	t.Run("members that say much of themselves", func(t *testing.T) { largeMembers(t, n) })
 }
 
+// longString stands for a string of 64 KiB, which kmsg would not encode.
+const longString = "(a long string)"
+
+// withLongStrings is a request of a flexible version that replaces each longString when it is encoded.
+type withLongStrings struct{ kmsg.Request }
+
+func (r withLongStrings) AppendTo(b []byte) []byte {
+	long := kbin.AppendCompactBytes(nil, bytes.Repeat([]byte("g"), 64<<10))
+	return append(b, bytes.ReplaceAll(r.Request.AppendTo(nil), kbin.AppendCompactString(nil, longString), long)...)
+}
+
 // badFields sends requests with one bad field each.
 func badFields(t *testing.T, n *harness.Node) {
-	long := strings.Repeat("g", 64<<10)
+	long := longString
 	m := newReader(t, n, "victim")
 	joined := describeGroups(t, n, "victim").Groups[0].Members
 	require.Len(t, joined, 1)
@@ -94,7 +107,8 @@ func badFields(t *testing.T, n *harness.Node) {
 			if x.codes[i] < 0 {
 				continue // that is no mistake
 			}
-			require.Equal(t, x.codes[i], errorOf(e2e.Request(t, n, q.version, q.req)), "%s: %s", x.what, kmsg.NameForKey(q.req.Key()))
+			resp := e2e.Request(t, n, q.version, withLongStrings{q.req})
+			require.Equal(t, x.codes[i], errorOf(resp), "%s: %s", x.what, kmsg.NameForKey(q.req.Key()))
 			require.Equal(t, before, groupsOf(t, n), "%s: %s", x.what, kmsg.NameForKey(q.req.Key()))
 		}
 	}
@@ -108,7 +122,7 @@ func badFields(t *testing.T, n *harness.Node) {
 		"metadata of 4097 bytes": {kerr.OffsetMetadataTooLarge.Code, m.commit("read", 0, 9, strings.Repeat("m", 4097))},
 		"metadata of 64 KiB":     {closed, m.commit("read", 0, 9, long)},
 	} {
-		require.Equal(t, x.code, errorOf(e2e.Request(t, n, 8, x.req)), what)
+		require.Equal(t, x.code, errorOf(e2e.Request(t, n, 8, withLongStrings{x.req})), what)
 		require.Equal(t, before, groupsOf(t, n), what)
 	}
 }
