@@ -205,6 +205,9 @@ func (k *conn) response(x exchange, raw []byte) ([]byte, error) {
 		raw = append(raw, 0) // no tagged fields in the header
 	}
 	raw = resp.AppendTo(raw)
+	if raw == nil {
+		return nil, fmt.Errorf("encode the changed %s response: it has a string above 32,767 bytes", q.key().Name())
+	}
 	binary.BigEndian.PutUint32(raw, uint32(len(raw)-frame.SizeBytes))
 	return raw, nil
 }
