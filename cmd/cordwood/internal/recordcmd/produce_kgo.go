@@ -117,7 +117,7 @@ func (o *ProduceOptions) ProducerOptions() []kgo.Opt {
 		kgo.ProducerLinger(0),
 		kgo.UnknownTopicRetries(-1),
 	}
-	// The library measures this timeout from a record's timestamp, so it would fail replayed records at once. tally.watch covers them.
+	// tally.watch enforces the timeout for replayed records.
 	if o.input != InputJSON {
 		opts = append(opts, kgo.RecordDeliveryTimeout(o.Delivery))
 	}
