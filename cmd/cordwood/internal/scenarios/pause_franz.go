@@ -4,6 +4,7 @@ import (
 	"context"
 	"errors"
 	"fmt"
+	"time"
 
 	"github.com/twmb/franz-go/pkg/kadm"
 	"github.com/twmb/franz-go/pkg/kgo"
@@ -75,14 +76,24 @@ func (p *franzPair) transact(ctx context.Context, records []*kgo.Record, hold *t
 	err := p.ProduceSync(ctx, records...).FirstErr()
 	if err == nil {
 		hold.pass(ctx, kmsg.EndTxn)
-		err = p.EndTransaction(ctx, kgo.TryCommit)
+		err = p.endTransaction(ctx, kgo.TryCommit)
 	}
 	if err != nil {
-		// As docs/start/clients.md advises. franz-go would keep a frozen coordinator until its next periodic refresh, whatever the cluster does.
-		p.ForceMetadataRefresh()
-		return errors.Join(err, p.EndTransaction(ctx, kgo.TryAbort))
+		return errors.Join(err, p.endTransaction(ctx, kgo.TryAbort))
 	}
 	return nil
+}
+
+// overdueEndTxn is longer than the cluster needs to replace a frozen coordinator. It must be far below franz-go's transaction timeout of
+// 40 s, after which the new coordinator aborts the transaction and fences the client.
+const overdueEndTxn = 5 * time.Second
+
+// endTransaction refreshes the metadata if EndTxn is overdue, as docs/start/clients.md advises. franz-go would resend the request to a
+// frozen coordinator until its next periodic refresh, whatever the cluster does.
+func (p *franzPair) endTransaction(ctx context.Context, how kgo.TransactionEndTry) error {
+	refresh := time.AfterFunc(overdueEndTxn, p.ForceMetadataRefresh)
+	defer refresh.Stop()
+	return p.EndTransaction(ctx, how)
 }
 
 // connectCommits returns a client that commits the sequence number of each record as an offset of the group.
