@@ -3,8 +3,10 @@ package dev
 import (
 	"encoding/binary"
 	"io"
+	"math"
 	"net"
 	"net/netip"
+	"strings"
 	"testing"
 	"time"
 
@@ -82,4 +84,14 @@ func TestProxyClosesOnGarbageAndRefusesWhileTheNodeIsDown(t *testing.T) {
 	c.proxies[0].setProcess(2)
 	require.NoError(t, c.openProxy(c.proxies[0], 2))
 	dial(t, c)
+}
+
+func TestChangedResponseWithALongStringIsAnError(t *testing.T) {
+	c := proxied(t)
+	k := &conn{cluster: c, client: dial(t, c)}
+	lengthen := func(resp kmsg.Response) {
+		resp.(*kmsg.FindCoordinatorResponse).ErrorMessage = new(strings.Repeat("x", math.MaxInt16+1))
+	}
+	_, err := k.response(exchange{request: &request{body: &kmsg.FindCoordinatorRequest{Version: 3}}, local: true, edit: lengthen}, nil)
+	require.EqualError(t, err, "encode the changed FindCoordinator response: it has a string above 32,767 bytes")
 }

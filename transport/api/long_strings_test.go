@@ -3,6 +3,7 @@ package api_test
 import (
 	"fmt"
 	"math"
+	"net"
 	"strings"
 	"testing"
 
@@ -11,6 +12,9 @@ import (
 	"github.com/twmb/franz-go/pkg/kmsg"
 
 	"cordwood/fsm/metadata"
+	"cordwood/fsm/share"
+	"cordwood/transport"
+	"cordwood/transport/api"
 	"cordwood/transport/api/apitest"
 	"cordwood/transport/rpc"
 )
@@ -73,4 +77,28 @@ func TestRequestThatCannotBeEncodedLeavesTheConnectionUsable(t *testing.T) {
 	resp, err := call(createTopic(7))
 	require.NoError(t, err)
 	require.Zero(t, resp.(*kmsg.CreateTopicsResponse).Topics[0].ErrorCode)
+}
+
+func TestForwardedErrorThatQuotesTheLongestStringArrives(t *testing.T) {
+	w := apitest.New(t, 1)
+	inner := createTopic(7, kmsg.CreateTopicsRequestTopicConfig{Name: strings.Repeat("x", math.MaxInt16), Value: new("1")})
+	frame := kmsg.NewRequestFormatter().AppendRequest(nil, inner, 9)[4:] // without the size
+	r := &transport.Request{Key: inner.Key(), Version: inner.Version, CorrelationID: 9, Body: inner, Frame: frame,
+		Conn: &transport.ConnInfo{Listener: "external"}}
+	peer := &transport.ConnInfo{Listener: "internal", Internal: true, Remote: &net.TCPAddr{}}
+	resp, _, err := api.OpenEnvelope(r, w.CallOn(peer, 0, api.NewEnvelope(r, api.Attempt{})).(*kmsg.EnvelopeResponse))
+	require.NoError(t, err)
+	topic := resp.(*kmsg.CreateTopicsResponse).Topics[0]
+	require.Equal(t, kerr.InvalidConfig.Code, topic.ErrorCode)
+	require.Len(t, *topic.ErrorMessage, math.MaxInt16)
+}
+
+func TestLongErrorOfShareFetchIsShortened(t *testing.T) {
+	w, _ := withGroups(t)
+	long := fmt.Errorf("%s: %w", strings.Repeat("x", math.MaxInt16), share.ErrRecordState)
+	w.Handlers.Shares = &stubShares{response: share.Response{Partitions: []share.ResponsePartition{{AcknowledgeErr: long}}}}
+	partition := w.Call(2, shareFetchOf("workers")).(*kmsg.ShareFetchResponse).Topics[0].Partitions[0]
+	require.Equal(t, kerr.InvalidRecordState.Code, partition.AcknowledgeErrorCode)
+	require.Len(t, *partition.AcknowledgeErrorMessage, math.MaxInt16)
+	require.Regexp(t, `^x+\.\.\.x+: invalid record state$`, *partition.AcknowledgeErrorMessage)
 }
