@@ -70,7 +70,8 @@ func (b budget) withTransactionLags(lags time.Duration) budget {
 }
 
 // hungProcess consists of the client's timeouts, which no node can shorten: that of the request that the frozen node has, and that of a
-// Metadata request that happens to go to it too.
+// Metadata request that happens to go to it too. It holds for the median, not for each round: the client can spend three request
+// timeouts on new connections to the frozen node, as integration/README.md describes.
 var hungProcess = budget{
 	isr:           produceTimeout + requestTimeout + metadataMinAge,
 	quorum:        produceTimeout + requestTimeout + metadataMinAge,
