@@ -39,7 +39,8 @@ func (opt options) groupClients() []GroupClient {
 		goClient.member(byRange), goClient.member(cooperative), static(goClient.member(byRange)), goClient.member(uniform),
 		python.member(byRange), python.member(cooperative), static(python.member(byRange)), python.member(uniform),
 		kafkajs.member(roundRobin),
-		opt.platformaticClient().member(platformaticRoundRobin),
+		// It commits nothing while it rejoins, so a rebalance during the writes can repeat records. A larger -count provokes that.
+		careless(opt.platformaticClient().member(platformaticRoundRobin)),
 		java.member(byRange), java.member(uniform),
 		java.verifiable(cooperative), static(java.verifiable(byRange)), java.verifiable(uniform),
 	}
