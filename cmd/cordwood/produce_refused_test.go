@@ -19,13 +19,14 @@ import (
 	"cordwood/transport/client/clienttest"
 )
 
-// refuseProduce responds to a request for partition 0 of one topic.
+// refuseProduce responds to a request for partition 0 of one topic. The request has no topic if its batch failed in the client meanwhile.
 func refuseProduce(r kmsg.Request, code *kerr.Error, message *string) kmsg.Response {
-	topic, resp := r.(*kmsg.ProduceRequest).Topics[0], r.ResponseKind().(*kmsg.ProduceResponse)
+	resp := r.ResponseKind().(*kmsg.ProduceResponse)
 	refusal := kmsg.NewProduceResponseTopicPartition()
 	refusal.ErrorCode, refusal.ErrorMessage = code.Code, message
-	resp.Topics = []kmsg.ProduceResponseTopic{
-		{Topic: topic.Topic, TopicID: topic.TopicID, Partitions: []kmsg.ProduceResponseTopicPartition{refusal}},
+	for _, topic := range r.(*kmsg.ProduceRequest).Topics {
+		resp.Topics = append(resp.Topics,
+			kmsg.ProduceResponseTopic{Topic: topic.Topic, TopicID: topic.TopicID, Partitions: []kmsg.ProduceResponseTopicPartition{refusal}})
 	}
 	return resp
 }

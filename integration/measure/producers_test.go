@@ -40,10 +40,12 @@ func interceptProduce(fake *kfake.Cluster, code int16) {
 	fake.ControlKey(kmsg.Produce.Int16(), func(r kmsg.Request) (kmsg.Response, error, bool) {
 		fake.KeepControl()
 		requests++
-		topic := r.(*kmsg.ProduceRequest).Topics[0]
 		resp := r.ResponseKind().(*kmsg.ProduceResponse)
-		resp.Topics = []kmsg.ProduceResponseTopic{{Topic: topic.Topic, TopicID: topic.TopicID,
-			Partitions: []kmsg.ProduceResponseTopicPartition{{ErrorCode: code, BaseOffset: 1}}}}
+		// A request has no topic if its batches failed in the client after the request was built.
+		for _, topic := range r.(*kmsg.ProduceRequest).Topics {
+			resp.Topics = append(resp.Topics, kmsg.ProduceResponseTopic{Topic: topic.Topic, TopicID: topic.TopicID,
+				Partitions: []kmsg.ProduceResponseTopicPartition{{ErrorCode: code, BaseOffset: 1}}})
+		}
 		return resp, nil, requests > 1
 	})
 }

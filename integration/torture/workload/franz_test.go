@@ -26,10 +26,10 @@ func TestIdempotentSendEndsIfItsRetriesAreRefusedForever(t *testing.T) {
 		if attempts.Add(1) == 1 {
 			partition.ErrorCode = kerr.NotEnoughReplicasAfterAppend.Code
 		}
-		topic := request.(*kmsg.ProduceRequest).Topics[0]
 		response := request.ResponseKind().(*kmsg.ProduceResponse)
-		response.Topics = []kmsg.ProduceResponseTopic{
-			{Topic: topic.Topic, TopicID: topic.TopicID, Partitions: []kmsg.ProduceResponseTopicPartition{partition}},
+		for _, topic := range request.(*kmsg.ProduceRequest).Topics { // none, if the batch failed in the client meanwhile
+			response.Topics = append(response.Topics,
+				kmsg.ProduceResponseTopic{Topic: topic.Topic, TopicID: topic.TopicID, Partitions: []kmsg.ProduceResponseTopicPartition{partition}})
 		}
 		return response, nil, true
 	})

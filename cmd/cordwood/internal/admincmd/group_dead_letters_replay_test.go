@@ -30,9 +30,10 @@ func TestReplayEndsIfAnAppendedRecordIsNeverAcknowledged(t *testing.T) {
 		partition := kmsg.NewProduceResponseTopicPartition()
 		partition.ErrorCode = kerr.NotEnoughReplicasAfterAppend.Code
 		response := request.ResponseKind().(*kmsg.ProduceResponse)
-		response.Topics = []kmsg.ProduceResponseTopic{{
-			Topic: "retry", TopicID: request.(*kmsg.ProduceRequest).Topics[0].TopicID, Partitions: []kmsg.ProduceResponseTopicPartition{partition},
-		}}
+		for _, topic := range request.(*kmsg.ProduceRequest).Topics { // none, if the batch failed in the client meanwhile
+			response.Topics = append(response.Topics,
+				kmsg.ProduceResponseTopic{Topic: "retry", TopicID: topic.TopicID, Partitions: []kmsg.ProduceResponseTopicPartition{partition}})
+		}
 		return response, nil, true
 	})
 	giveUp := time.AfterFunc(time.Minute, c.Close)
