@@ -110,8 +110,14 @@ func TestSizesFollowTheFlags(t *testing.T) {
 	for flags, want := range map[string]size{
 		"": {2e9, briefRun}, "-short": {shortBytes, shortDuration}, "-short -mb 100": {100e6, shortDuration}, "-duration 1m": {2e9, time.Minute},
 	} {
-		j := mustPlan(t, "-run ShareBesideCommits "+flags)[0]
+		j := mustPlan(t, "-run Share/consumers=1/ "+flags)[0]
 		require.Equal(t, want, size{j.bytes, j.duration}, flags)
+	}
+}
+
+func TestShortShareLoadsKeepTenPollsInEachPartition(t *testing.T) {
+	for _, name := range []string{"Share/consumers=10/partitions=100", "Share/consumers=100/partitions=100", "ShareBesideCommits"} {
+		require.EqualValues(t, 500e6, mustPlan(t, "-short -run "+name)[0].bytes, name)
 	}
 }
 

@@ -31,6 +31,10 @@ const (
 	fillSteps    = 5
 	maxFillTime  = 30 * time.Second
 
+	// The least backlog of a partition under -short: about ten polls. With only two, the first consumer to open its session can drain
+	// a partition, and so end the load, before the others have ramped up.
+	minPartitionBacklog = 5e6
+
 	offsetsPartitions = 50 // of __consumer_offsets
 )
 
@@ -40,14 +44,18 @@ func shareWorkloads() (all []workload) {
 		{consumers: 10, partitions: 100}, {consumers: 100, partitions: 100},
 	} {
 		all = append(all, workload{name: fmt.Sprintf("Share/consumers=%d/partitions=%d", l.consumers, l.partitions), bytes: shareBacklog,
-			duration: briefRun, onKafka: true, run: l.reportRate})
+			shortMin: l.minBacklog(), duration: briefRun, onKafka: true, run: l.reportRate})
 	}
 	slow := queueLoad{consumers: slowConsumers, partitions: 1, slow: true}
+	besideCommits := queueLoad{consumers: 100, partitions: 100}
 	return append(all,
 		workload{name: "ShareSlowRecord", bytes: shareBacklog, duration: 3 * slowWork, onKafka: true, run: slow.reportRate},
 		workload{name: "ShareLatency", duration: briefRun, onKafka: true, run: shareLatency},
-		workload{name: "ShareBesideCommits", bytes: shareBacklog, duration: briefRun, run: commitsBesideShareGroup})
+		workload{name: "ShareBesideCommits", bytes: shareBacklog, shortMin: besideCommits.minBacklog(), duration: briefRun,
+			run: besideCommits.reportCommits})
 }
+
+func (l queueLoad) minBacklog() int64 { return int64(l.partitions) * minPartitionBacklog }
 
 // backlog is a topic that is no longer written to.
 type backlog struct {
@@ -162,11 +170,10 @@ func deliveryLatencies(ctx context.Context, s *stream, g *shareGroup, d time.Dur
 	return arrived.latencies, nil
 }
 
-// commitsBesideShareGroup measures a consumer group whose offsets are in the same partition of __consumer_offsets as the state of a
-// share group, first while that is idle and then while 100 consumers drain 100 partitions. A group in another partition shows how much
-// of the difference is due to the busy machine.
-func commitsBesideShareGroup(ctx context.Context, t *trial) error {
-	l := queueLoad{consumers: 100, partitions: 100}
+// reportCommits measures a consumer group whose offsets are in the same partition of __consumer_offsets as the state of a share group,
+// first while that is idle and then while it drains its backlog. A group in another partition shows how much of the difference is due
+// to the busy machine.
+func (l queueLoad) reportCommits(ctx context.Context, t *trial) error {
 	g, queue, err := l.join(ctx, t)
 	if err != nil {
 		return err

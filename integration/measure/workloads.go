@@ -15,6 +15,7 @@ type workload struct {
 	layout layout // of the cluster, if the place is onCluster
 
 	bytes    int64         // that a run writes, if -mb may change that
+	shortMin int64         // the bytes that -short leaves it, if it needs more than shortBytes
 	sizeFlag string        // a flag of its own for bytes, which then overrides -mb and -short; may be empty
 	duration time.Duration // of a run, if -duration may change that
 
@@ -75,7 +76,7 @@ func (w *workload) resize(o *options) {
 	case w.bytes > 0 && o.mb > 0:
 		w.bytes = o.mb * 1e6
 	case o.short:
-		w.bytes = min(w.bytes, shortBytes)
+		w.bytes = min(w.bytes, max(shortBytes, w.shortMin))
 	}
 	if o.short {
 		w.duration = min(w.duration, shortDuration)
