@@ -131,6 +131,7 @@ func (consumer *Consumer) configure(cmd *Command, p *properties) {
 	cmd.Options = append(cmd.Options, consumer.subscription(p.millis("session.timeout.ms", time.Second, 45*time.Second))...)
 }
 
+// subscription returns the options that say what to consume. The caller, which connects, adds the one that names the group.
 func (consumer *Consumer) subscription(sessionTimeout time.Duration) []kgo.Opt {
 	start := kgo.NewOffset().AtEnd()
 	if consumer.FromBeginning {
@@ -147,8 +148,7 @@ func (consumer *Consumer) subscription(sessionTimeout time.Duration) []kgo.Opt {
 		opts = append(opts, kgo.ConsumeTopics(consumer.topic))
 	}
 	if consumer.Group != "" {
-		opts = append(opts, kgo.ConsumerGroup(consumer.Group), kgo.SessionTimeout(sessionTimeout), kgo.DisableAutoCommit(),
-			kgo.BlockRebalanceOnPoll(),
+		opts = append(opts, kgo.SessionTimeout(sessionTimeout), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
 			kgo.Balancers(kgo.RangeBalancer(), kgo.CooperativeStickyBalancer())) // those of Kafka's tool, which may be in the group too
 	}
 	return opts

@@ -22,14 +22,14 @@ func consumeAsMember(
 	ctx context.Context, a *cli.App, o *consumeOptions, start cli.StartAt, write func(*kgo.Record) error, atEnd func() (bool, error),
 ) error {
 	signal.Ignore(syscall.SIGPIPE) // still leave the group when the output pipe closes
-	r, err := a.Connect(ctx,
-		kgo.ConsumerGroup(o.group), kgo.ConsumeTopics(o.topic), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
+	r, err := a.Connect(ctx, append(memberOf(o.group),
+		kgo.ConsumeTopics(o.topic), kgo.DisableAutoCommit(), kgo.BlockRebalanceOnPoll(),
 		// Other members may know only one of these.
 		kgo.Balancers(kgo.CooperativeStickyBalancer(), kgo.StickyBalancer(), kgo.RangeBalancer(), kgo.RoundRobinBalancer()),
 		kgo.ConsumeStartOffset(start.Kafka()), kgo.ConsumeResetOffset(kgo.NewOffset().AtStart()),
 		kgo.FetchMaxWait(cli.ReadMaxWait), kgo.FetchMaxBytes(cli.ReadBytes), kgo.FetchMaxPartitionBytes(cli.ReadPartBytes),
 		cli.IsolationLevel(o.committed), kgo.Rack(o.rack), kgo.RecheckPreferredReplicaInterval(cli.ReadReplicaLease),
-	)
+	)...)
 	if err != nil {
 		return err
 	}

@@ -22,8 +22,12 @@ func (s *scriptRun) consoleConsumer(ctx context.Context, consumer *kafkascript.C
 	if err := s.prepareTopics(ctx, consumer); err != nil {
 		return err
 	}
-	c, err := s.dial(ctx, append(s.command.Options, cli.IsolationLevel(consumer.ReadCommitted), kgo.FetchMaxWait(cli.ReadMaxWait),
-		kgo.FetchMaxBytes(cli.ReadBytes), kgo.RecheckPreferredReplicaInterval(cli.ReadReplicaLease))...)
+	opts := append(s.command.Options, cli.IsolationLevel(consumer.ReadCommitted), kgo.FetchMaxWait(cli.ReadMaxWait),
+		kgo.FetchMaxBytes(cli.ReadBytes), kgo.RecheckPreferredReplicaInterval(cli.ReadReplicaLease))
+	if consumer.Group != "" {
+		opts = append(opts, memberOf(consumer.Group)...)
+	}
+	c, err := s.dial(ctx, opts...)
 	if err != nil {
 		return err
 	}
