@@ -24,6 +24,7 @@
 //	Server.largeFrames    CPU to validate a large batch          as above         wait
 //	api.recompressMemory  batches being recompressed             PackingBytes     wait
 //	api.codecs            CPU to compress and decompress         P-1              wait; holders yield after each MiB
+//	api.txnMemory         waits for a previous transaction       WaitingBytes/2   try only once
 //	api.logins            SASL steps of one address              4                wait 10 s, then fail
 //	login.addresses       HTTP password checks of one address    1                wait
 //	login.hashers         CPU to hash passwords                  P/2              wait

@@ -3,6 +3,7 @@ package api
 import (
 	"time"
 
+	"cordwood/fsm/txn"
 	"cordwood/transport"
 	"cordwood/transport/internal/traffic"
 )
@@ -17,6 +18,8 @@ type connState struct {
 	fetchSessionOpened time.Time // see limitWaitAfterRestart
 
 	lastRejection *rejectionExpiry // of the latest Produce request in rejectedBatches; nil once it has passed
+
+	delayedProducer *txn.Producer // the latest that waited for its previous transaction; see addAfterPreviousTxn
 }
 
 func connStateOf(c *transport.ConnInfo) *connState {

@@ -281,7 +281,7 @@ func (p *produceOp) check(ctx context.Context, r *transport.Request) {
 	p.admitBatches(ctx, r)
 	if rules.Transactional {
 		limit.ReleaseSlot(ctx)
-		p.verifyTransaction(ctx)
+		p.verifyTransaction(ctx, r)
 	}
 	kept := p.replicaReq.Partitions[:0]
 	for i := range p.entries {

@@ -7,13 +7,15 @@ import (
 	"github.com/twmb/franz-go/pkg/kerr"
 
 	"cordwood/fsm/partition"
+	"cordwood/fsm/txn"
 	"cordwood/logstore/record"
+	"cordwood/transport"
 )
 
 // verifyTransaction guards the transactional batches and rejects those that belong to no ongoing transaction (KIP-890). Only a
 // transaction's first batch in a partition needs the coordinator, which verifies the partition or, from v12, adds it. The wait blocks
 // the connection's later requests, which keeps their sequences in order.
-func (p *produceOp) verifyTransaction(ctx context.Context) {
+func (p *produceOp) verifyTransaction(ctx context.Context, r *transport.Request) {
 	var (
 		producer   *record.Header
 		unverified []*partitionEntry
@@ -32,11 +34,18 @@ func (p *produceOp) verifyTransaction(ctx context.Context) {
 			unverified, ids = append(unverified, e), append(ids, e.id)
 		}
 	}
-	if len(ids) > 0 {
-		verifyOnly := p.req.Version < 12
-		for i, err := range p.h.addToTransaction(ctx, *p.req.TransactionID, producer.ProducerID, producer.ProducerEpoch, verifyOnly, ids) {
-			unverified[i].err = produceTxnError(err, p.req.Version)
-		}
+	if len(ids) == 0 {
+		return
+	}
+	var errs []error
+	verifyOnly := p.req.Version < 12
+	if verifyOnly {
+		errs = p.h.addToTransaction(ctx, *p.req.TransactionID, producer.ProducerID, producer.ProducerEpoch, verifyOnly, ids)
+	} else {
+		errs = p.addAfterPreviousTxn(ctx, r, txn.Producer{ID: producer.ProducerID, Epoch: producer.ProducerEpoch}, ids)
+	}
+	for i, err := range errs {
+		unverified[i].err = produceTxnError(err, p.req.Version)
 	}
 }
 

@@ -30,7 +30,7 @@ type Options struct {
 	// NoFetchSessions makes every consumer send full fetch requests.
 	NoFetchSessions bool
 	// WaitingBytes limits what waiting fetches hold together; 0 means 64 MiB. Half of that is for admin requests that wait for a
-	// controller.
+	// controller, and another half for Produce requests that wait for their producer's previous transaction.
 	WaitingBytes int64
 	// PackingBytes limits the memory for recompression; 0 means 64 MiB.
 	PackingBytes int64
@@ -69,6 +69,7 @@ type Handlers struct {
 	fetchMemory         *semaphore.Weighted
 	adminMemory         *semaphore.Weighted
 	adminMemoryMax      int64
+	txnMemory           *semaphore.Weighted
 	recompressMemory    *semaphore.Weighted
 	recompressMemoryMax int64
 }
@@ -85,6 +86,7 @@ func New(deps Deps, opts Options) *Handlers {
 	h.adminMemoryMax, h.recompressMemoryMax = waiting/2, cmp.Or(opts.PackingBytes, 64<<20)
 	h.fetchMemory = semaphore.NewWeighted(waiting)
 	h.adminMemory = semaphore.NewWeighted(h.adminMemoryMax)
+	h.txnMemory = semaphore.NewWeighted(waiting / 2)
 	h.recompressMemory = semaphore.NewWeighted(h.recompressMemoryMax)
 	h.partitionLimit.inFlight = map[*reservation]struct{}{}
 	h.open, h.close = context.WithCancel(context.Background())
