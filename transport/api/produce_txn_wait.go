@@ -24,14 +24,16 @@ import (
 // connection waits only once for each transaction, and all waiting requests together are limited by txnMemory.
 
 const (
-	// previousTxnTimeout is how long a Produce request waits for the previous transaction, or half of its own timeout if that is less.
+	// previousTxnTimeout is how long a leader repeats its request, or half of the Produce request's timeout if that is less.
 	previousTxnTimeout = 3 * time.Second
 	// previousTxnInterval is the default retry.backoff.ms, so that a coordinator gets no more requests than a Java producer would cause.
 	previousTxnInterval = 100 * time.Millisecond
 )
 
 // addAfterPreviousTxn adds partitions to a producer's transaction as addToTransaction does, but waits for its previous one to complete.
-func (p *produceOp) addAfterPreviousTxn(ctx context.Context, r *transport.Request, producer txn.Producer, ids []record.PartitionID) []error {
+func (p *produceOp) addAfterPreviousTxn(
+	ctx context.Context, r *transport.Request, producer txn.Producer, ids []record.PartitionID,
+) []error {
 	const verifyOnly = false
 	deadline := time.Now().Add(min(previousTxnTimeout, p.replicaReq.Timeout/2))
 	errs := p.h.addToTransaction(ctx, *p.req.TransactionID, producer.ID, producer.Epoch, verifyOnly, ids)
@@ -41,7 +43,7 @@ func (p *produceOp) addAfterPreviousTxn(ctx context.Context, r *transport.Reques
 
 	conn := connStateOf(p.conn)
 	waitedBefore := conn.delayedProducer != nil && *conn.delayedProducer == producer
-	weight := int64(len(r.Frame)) + waitingOverhead
+	weight := p.waitingMemory(r)
 	if waitedBefore || !p.h.txnMemory.TryAcquire(weight) {
 		return errs
 	}
@@ -56,4 +58,15 @@ func (p *produceOp) addAfterPreviousTxn(ctx context.Context, r *transport.Reques
 		errs = p.h.addToTransaction(ctx, *p.req.TransactionID, producer.ID, producer.Epoch, verifyOnly, ids)
 	}
 	return errs
+}
+
+// waitingMemory estimates what the request holds while it waits. Records stay in the frame, but everything else is decoded too.
+func (p *produceOp) waitingMemory(r *transport.Request) int64 {
+	decoded := len(r.Frame)
+	for _, topic := range p.req.Topics {
+		for _, batch := range topic.Partitions {
+			decoded -= len(batch.Records)
+		}
+	}
+	return int64(len(r.Frame)) + int64(max(0, decoded))*waitingWeight + waitingOverhead
 }

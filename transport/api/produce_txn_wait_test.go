@@ -1,8 +1,8 @@
 package api_test
 
 import (
-	"bytes"
 	"context"
+	"strings"
 	"sync/atomic"
 	"testing"
 	"testing/synctest"
@@ -60,7 +60,8 @@ type nextTransaction struct {
 	version     int16
 	epoch       int16
 	timeout     time.Duration
-	frameBytes  int
+	valueBytes  int
+	otherBytes  int // that the frame has besides the request's fields
 }
 
 // withNextTransaction runs a test in a synctest bubble, on a node that lets one MiB of Produce requests wait.
@@ -89,7 +90,7 @@ type produced struct {
 }
 
 func (p nextTransaction) send(sequence int32) produced {
-	plain := batch("v")
+	plain := batch(strings.Repeat("v", p.valueBytes))
 	h, err := record.ParseHeader(plain)
 	require.NoError(p.t, err)
 	h.Attributes |= record.AttrTransactional
@@ -99,7 +100,7 @@ func (p nextTransaction) send(sequence int32) produced {
 
 	began := time.Now()
 	resp := p.cluster.Handlers.Handle(p.t.Context(), &transport.Request{
-		Key: req.Key(), Version: req.Version, Body: req, Conn: p.conn, Frame: bytes.Repeat([]byte{0}, p.frameBytes),
+		Key: req.Key(), Version: req.Version, Body: req, Conn: p.conn, Frame: req.AppendTo(make([]byte, p.otherBytes)),
 	})
 	if resp.Wait != nil {
 		resp = resp.Wait(p.t.Context())
@@ -146,7 +147,7 @@ func TestVerificationDoesNotWaitForATransaction(t *testing.T) {
 
 func TestRequestsThatWaitForTransactionsHoldLimitedMemory(t *testing.T) {
 	withNextTransaction(t, stalled, func(t *testing.T, p nextTransaction) {
-		p.frameBytes = 600 << 10
+		p.valueBytes = 600 << 10
 		other := p
 		other.conn = connectionOf("other")
 		first := make(chan produced)
@@ -155,6 +156,10 @@ func TestRequestsThatWaitForTransactionsHoldLimitedMemory(t *testing.T) {
 		require.Equal(t, produced{0, kerr.ConcurrentTransactions}, other.send(0))
 		require.Equal(t, produced{longestMarkerWait, kerr.ConcurrentTransactions}, <-first)
 		require.Equal(t, produced{longestMarkerWait, kerr.ConcurrentTransactions}, other.send(0), "the memory is free again")
+
+		wide := p
+		wide.conn, wide.valueBytes, wide.otherBytes = connectionOf("wide"), 1, 100<<10
+		require.Equal(t, produced{0, kerr.ConcurrentTransactions}, wide.send(0), "its decoded form counts too")
 	})
 }
 
