@@ -80,7 +80,12 @@ func recordsBefore(ctx context.Context, c *client.Client, at int64, topics ...st
 	if err := cmp.Or(err, starts.Error()); err != nil {
 		return 0, err
 	}
-	ends, err := admin.ListOffsetsAfterMilli(ctx, at, topics...)
+	var ends kadm.ListedOffsets
+	if at == client.End {
+		ends, err = admin.ListEndOffsets(ctx, topics...) // as a time, a negative number would mean the start
+	} else {
+		ends, err = admin.ListOffsetsAfterMilli(ctx, at, topics...)
+	}
 	if err := cmp.Or(err, ends.Error()); err != nil {
 		return 0, err
 	}
