@@ -90,7 +90,6 @@ func TestTierMirrorWaitsForUploadsOnASmallDisk(t *testing.T) {
 	const diskBytes, batches = 96 << 20, 160 // of 900 KiB
 	source := startMirrorNodes(t, 1, harness.Options{})
 	source.CreateTopic("orders", 1)
-	sendLarge(t, source.Endpoint, "orders", batches)
 
 	target := &tieredCluster{t: t, store: t.TempDir()}
 	settings := fmt.Sprintf("tier: { url: %q }\nstorage: { disk_stop: 8MiB, reserve_file: 1MiB }", target.store) + mirrorSettings
@@ -103,8 +102,12 @@ func TestTierMirrorWaitsForUploadsOnASmallDisk(t *testing.T) {
 	m := mirrorBetween(t, source.Bootstrap()[0], target.Cluster)
 	configs := []string{"remote.storage.enable=true", "local.retention.ms=1", "segment.bytes=4194304", "file.delete.delay.ms=0"}
 	m.exits(0, "create", "-c "+strings.Join(configs, " -c "))
-	require.NoError(t, os.Rename(target.store, target.store+".away"))
 	copier := m.run("--rate 16MiB") // the node measures its backlog once a second, which on a real disk is a small part of the limit
+
+	// A node that has noticed the loss of its store creates no tiered topic, so the store goes only after the mirror has created this one.
+	target.AwaitTopic("orders")
+	require.NoError(t, os.Rename(target.store, target.store+".away"))
+	sendLarge(t, source.Endpoint, "orders", batches)
 
 	pending := func() float64 { return e2e.Metric(t, target.Nodes[0], "cordwood_tier_pending_bytes") }
 	e2e.AwaitEqual(t, true, func() bool { return pending() > diskBytes/4 })
