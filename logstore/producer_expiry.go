@@ -49,6 +49,11 @@ func (l *Log) forgetProducersBelow(offset int64) {
 	l.countProducers()
 }
 
+// forgetRebuiltProducers drops the expired producers that a rebuild of the state has read again from a snapshot or from batches. They
+// would otherwise count against the node's limits until the next sweep. It needs no clock, because it expires no further producer. A
+// transactional one stays until that sweep if its snapshot lies above expiredProducersEnd. The caller holds mu, or the log is not open yet.
+func (l *Log) forgetRebuiltProducers() { l.forgetProducersBelow(l.expiredProducersEnd.Load()) }
+
 func (l *Log) expireProducers(cfg *LogConfig, now, retentionNow time.Time) {
 	if cfg.ProducerExpirationMS <= 0 {
 		return

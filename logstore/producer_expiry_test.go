@@ -2,7 +2,7 @@ package logstore
 
 import (
 	"context"
-	"slices"
+	"fmt"
 	"testing"
 	"time"
 
@@ -167,8 +167,7 @@ func TestReplicaKeepsEveryProducerThatMayStillMatter(t *testing.T) {
 		}
 		leader.pass(2 * time.Hour)
 		replica.ExpireProducersBelow(leader.ProducersExpiredBelow())
-		require.Subset(t, replica.producerIDs(), []int64{open, lateMarker, pipelined})
-		require.Equal(t, restarts, slices.Contains(replica.producerIDs(), expired))
+		require.Equal(t, []int64{open, lateMarker, pipelined}, replica.producerIDs())
 	}
 }
 
@@ -223,5 +222,72 @@ func TestExpiryOfProducersNeverCoversOffsetsThatTheLogHasLost(t *testing.T) {
 		n.pass(time.Hour)
 		require.LessOrEqual(t, n.ProducersExpiredBelow(), int64(4), name)
 		require.Len(t, n.producerIDs(), 10, name)
+	}
+}
+
+// Snapshots, resume points and batches still have the expired producers. If those returned, they would count as a leak again.
+func TestExpiredProducersDoNotReturnWithARebuiltState(t *testing.T) {
+	const leaked, neighbour = 3000, 1_000_000
+	for name, rebuild := range map[string]func(n *meteredNode){
+		"clean restart": func(n *meteredNode) { n.restart(Clean) },
+		"crash":         func(n *meteredNode) { n.restart(ProcessCrash) },
+		"power loss":    func(n *meteredNode) { n.restart(LossyPower) },
+		"truncation":    func(n *meteredNode) { require.NoError(n.t, n.Truncate(n.EndOffset()-1)) },
+		"repair": func(n *meteredNode) {
+			n.markStale(0)
+			rebuilt, err := n.RebuildState()
+			require.NoError(n.t, err)
+			require.True(n.t, rebuilt)
+		},
+	} {
+		// With many later batches, the newest snapshot lies above all batches of the expired producers.
+		for _, laterBatches := range []int32{2, 3000} {
+			t.Run(fmt.Sprint(name, "/", laterBatches), func(t *testing.T) {
+				n := newProducerNode(t)
+				for id := range int64(leaked) {
+					require.NoError(t, appendIdempotent(n.Log, id, 0))
+				}
+				n.pass(23 * time.Hour)
+				for sequence := range laterBatches {
+					require.NoError(t, appendIdempotent(n.Log, neighbour, sequence))
+				}
+				n.pass(2 * time.Hour)
+				requireProducerStates(t, n.d, 1)
+
+				rebuild(n)
+				requireProducerStates(t, n.d, 1)
+				require.Equal(t, []int64{neighbour}, n.producerIDs())
+			})
+		}
+	}
+}
+
+// A producer may have been retrying for as long as the node was down, so a start forgets only those that had expired before.
+func TestStartExpiresNoFurtherProducer(t *testing.T) {
+	for _, class := range []RestartClass{Clean, ProcessCrash, LossyPower} {
+		n := newProducerNode(t)
+		require.NoError(t, appendIdempotent(n.Log, 1, 0))
+		n.pass(23 * time.Hour)
+		require.NoError(t, appendIdempotent(n.Log, 2, 0))
+		n.pass(2 * time.Hour)
+		n.d.now = n.d.now.Add(48 * time.Hour)
+		n.restart(class)
+		require.Equal(t, []int64{2}, n.producerIDs(), class)
+	}
+}
+
+// Such a log writes no snapshot when it closes, so it starts from the one that has the producers of its deleted batches.
+func TestExpiredProducersDoNotReturnToAnEmptiedLog(t *testing.T) {
+	for _, class := range []RestartClass{Clean, ProcessCrash, LossyPower} {
+		n := newProducerNode(t)
+		for id := range int64(10) {
+			require.NoError(t, appendIdempotent(n.Log, id, 0))
+		}
+		n.settle()
+		require.NoError(t, n.RaiseStart(n.EndOffset()))
+		requireProducerStates(t, n.d, 10)
+		n.pass(25 * time.Hour)
+		n.restart(class)
+		requireProducerStates(t, n.d, 0)
 	}
 }

@@ -30,7 +30,7 @@ func (b producedBatch) asDuplicate(end int64) AppendInfo {
 // producer is the state of one producer id.
 type producer struct {
 	epoch            int16
-	endIsExact       bool            // a snapshot has no offsets of markers, so it only bounds end
+	endIsExact       bool            // a snapshot has no offsets of markers, so it only bounds the end of a transactional producer
 	coordinatorEpoch int32           // of the newest marker; -1 before the first; see also promotionMarker
 	end              int64           // no batch or marker of it lies at or above this offset
 	batches          []producedBatch // oldest first, at most batchesKept

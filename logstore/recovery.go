@@ -215,6 +215,7 @@ func (l *Log) openFound(f *Found, plan RecoveryPlan) (err error) {
 	if err := l.lowerProducerExpiry(l.hw.Load()); err != nil {
 		return err
 	}
+	l.forgetRebuiltProducers() // only now is the offset known
 	if err := l.storeDamage(); err != nil {
 		return err
 	}

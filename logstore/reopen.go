@@ -50,7 +50,7 @@ func (l *Log) publishReopened(v *view) error {
 		l.firstAppendAt = info.ModTime()
 	}
 	l.producers.forgetDeleted(v.start)
-	l.countProducers()
+	l.forgetRebuiltProducers()
 	v.indexTail = l.idx.indexTail
 	v.txns = l.transactions()
 	v.rewrites = l.rewrites.Load()

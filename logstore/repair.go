@@ -275,7 +275,6 @@ func (l *Log) RebuildState() (rebuilt bool, err error) {
 	}
 	l.producers.keepMarkerFences(&old)
 	l.producers.forgetDeleted(v.start)
-	l.countProducers()
 	l.txnIndexStale = false
 	l.rewrites.Add(1)
 	l.publish(func(v *view) { v.segs, v.txns, v.rewrites = segs, l.transactions(), l.rewrites.Load() })
@@ -286,6 +285,7 @@ func (l *Log) RebuildState() (rebuilt bool, err error) {
 			}
 		})
 	}
+	l.forgetRebuiltProducers() // only now can the state be trusted
 	return complete, nil
 }
 

@@ -175,6 +175,11 @@ func decodeProducers(b []byte, n, offset, now int64) (*producers, error) {
 		} else {
 			p.txnFirst = -1
 		}
+		// A later marker matters only for what it fences. A coordinator's epoch would show here, and a new producer epoch has no batches.
+		endsWithBatch := p.coordinatorEpoch == -1 && p.txnFirst < 0 && len(p.batches) > 0
+		if endsWithBatch {
+			p.end, p.endIsExact = last.lastOffset+1, true
+		}
 		s.byID[id] = p
 	}
 	sort.Slice(s.open, func(i, j int) bool { return s.open[i].first < s.open[j].first })

@@ -81,6 +81,33 @@ func TestProducerStateLimitWarnsThenDelaysUntilStatesExpire(t *testing.T) {
 	requireLimit(t, c, limit, "")
 }
 
+func TestExpiredProducersStayForgottenAfterARestart(t *testing.T) {
+	e2e.Parallel(t)
+	const producers = 20
+	c := e2e.Start(t, 3, harness.Options{})
+	topics := []string{"isr", "quorum"}
+	for _, rule := range topics {
+		c.CreateTopic(rule, 1, "commit.rule="+rule)
+		for range producers {
+			e2e.SendBatch(t, c.ManualClient(), rule, 0, "a")
+		}
+		c.CLIf("topic delete-records %s --before %d --yes", rule, producers).RequireExit(0) // an empty log keeps its old snapshot
+	}
+	states := func() float64 { return c.MetricSum(`cordwood_limit_used{limit="limits.producer_states_max"}`) }
+	e2e.AwaitEqual(t, float64(producers*len(topics)*len(c.Nodes)), states)
+
+	c.CLI("cluster", "config", "producer.id.expiration.ms=1000").RequireExit(0)
+	e2e.AwaitEqual(t, 0, states)
+	c.CLI("cluster", "config", "--unset", "producer.id.expiration.ms").RequireExit(0) // the next sweep is now ten minutes away
+
+	e2e.StopNodes(t, c.Node(1))
+	e2e.StartNode(t, c.Node(1))
+	require.Zero(t, states(), "after a clean restart")
+	require.NoError(t, c.Node(1).Kill())
+	e2e.StartNode(t, c.Node(1))
+	require.Zero(t, states(), "after a crash")
+}
+
 func TestTransactionalIDLimitIsTheDocumentedOneAndWarnsFirst(t *testing.T) {
 	e2e.Parallel(t)
 	const limit = "transactions.max_ids"
