@@ -89,5 +89,7 @@ func (l *Log) startWithSequences(deleted *producers) error {
 		return nil
 	}
 	l.producers.byID = deleted.byID
+	l.countProducers()
+	l.reschedule() // they expire even if nothing is appended
 	return l.storeSnapshot(l.EndOffset(), encodeFullSnapshot(deleted))
 }

@@ -291,3 +291,28 @@ func TestExpiredProducersDoNotReturnToAnEmptiedLog(t *testing.T) {
 		requireProducerStates(t, n.d, 0)
 	}
 }
+
+func TestSequencesOfDeletedBatchesAreCountedAndExpire(t *testing.T) {
+	for name, startWithSequences := range map[string]func(n *meteredNode){
+		"full truncation": func(n *meteredNode) { require.NoError(n.t, n.Truncate(n.StartOffset())) },
+		"new replica": func(n *meteredNode) {
+			sequences := n.DeletedSequences(10)
+			require.NoError(n.t, n.Reset(10, 0))
+			n.pass(0) // finds no producer, and so schedules no sweep
+			require.NoError(n.t, n.InheritSequences(sequences))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			n := newProducerNode(t)
+			for id := range int64(11) {
+				require.NoError(t, appendIdempotent(n.Log, id, 0))
+			}
+			n.settle()
+			require.NoError(t, n.RaiseStart(10))
+			startWithSequences(n)
+			requireProducerStates(t, n.d, 10)
+			n.pass(25 * time.Hour)
+			requireProducerStates(t, n.d, 0)
+		})
+	}
+}
