@@ -100,12 +100,14 @@ func TestExpiredProducersStayForgottenAfterARestart(t *testing.T) {
 	e2e.AwaitEqual(t, 0, states)
 	c.CLI("cluster", "config", "--unset", "producer.id.expiration.ms").RequireExit(0) // the next sweep is now ten minutes away
 
-	e2e.StopNodes(t, c.Node(1))
-	e2e.StartNode(t, c.Node(1))
-	require.Zero(t, states(), "after a clean restart")
-	require.NoError(t, c.Node(1).Kill())
-	e2e.StartNode(t, c.Node(1))
-	require.Zero(t, states(), "after a crash")
+	for _, n := range c.Nodes {
+		e2e.StopNodes(t, n)
+		e2e.StartNode(t, n)
+		require.Zero(t, states(), "after a clean restart of node %d", n.ID)
+		require.NoError(t, n.Kill())
+		e2e.StartNode(t, n)
+		require.Zero(t, states(), "after a crash of node %d", n.ID)
+	}
 }
 
 func TestTransactionalIDLimitIsTheDocumentedOneAndWarnsFirst(t *testing.T) {
