@@ -8,6 +8,7 @@ import (
 	"sync/atomic"
 
 	"cordwood/fsm/metadata"
+	"cordwood/fsm/partition"
 	"cordwood/logstore/record"
 )
 
@@ -15,8 +16,8 @@ import (
 // changes the roles first, and interrupts the creations and deletions when the next delta arrives. Their partitions stay in the backlog,
 // and the next Apply treats them as part of its own delta.
 //
-// That is safe because deltas may be merged anyway: for a partition in the backlog, the two deltas were merged. No leader with a successor
-// is ever in it, and a replica that does not exist yet acknowledges and reports nothing.
+// That is safe because deltas may be merged anyway: for a partition in the backlog, the two deltas were merged. No replica in it leads
+// or fetches: one that awaits its deletion is suspended, and one that does not exist yet acknowledges and reports nothing.
 
 const (
 	createBatch = 64 // logs that share the fsyncs of their creation
@@ -33,6 +34,9 @@ func (m *Manager) reconcileAll(ids []record.PartitionID, image *metadata.Image) 
 	creations := batches{size: createBatch, workers: m.opt.SyncWorkers, interrupted: m.opt.DeltaWaits}
 	deletions := batches{size: deleteBatch, workers: m.opt.Workers, interrupted: m.opt.DeltaWaits}
 
+	for _, id := range removed {
+		m.suspend(id)
+	}
 	keptErr := m.forEachParallel(kept, reconcile)
 	added, createErr := creations.run(added, create)
 	removed, deleteErr := deletions.run(removed, oneByOne(reconcile))
@@ -42,6 +46,19 @@ func (m *Manager) reconcileAll(ids []record.PartitionID, image *metadata.Image) 
 	}
 	m.setBacklog(slices.Concat(added, removed, recreated))
 	return errors.Join(keptErr, createErr, deleteErr, recreateErr)
+}
+
+// suspend ends the role of a replica that awaits its deletion, without waiting for the disk. Its other replicas may be gone already, so a
+// leader would report them as lagging, and would keep clients waiting for them. If the partition is assigned to this node again
+// meanwhile, the next View starts over.
+func (m *Manager) suspend(id record.PartitionID) {
+	p := m.find(id)
+	p.mu.Lock()
+	p.stepDown(partition.RoleIdle)
+	p.leadershipLost()
+	p.applyPending = true
+	p.mu.Unlock()
+	m.unfollow(id, metadata.NoNode)
 }
 
 // splitByWork tells the replicas to delete and those to create from all other partitions.

@@ -10,7 +10,7 @@ type condition uint8
 
 const (
 	healthy      condition = iota
-	applyPending           // applying the latest partition record failed and will be retried
+	applyPending           // the latest partition record is not fully applied: that failed, or the replica awaits its deletion
 	damaged                // corrupt; to be repaired from the leader
 	quarantined            // diverged below the high watermark; preserved until an operator intervenes
 	failed                 // offline until it is repaired or the node restarts

@@ -148,7 +148,7 @@ type Partition struct {
 	transfer           *transfer           // not nil while appends wait; only while leading
 	reportPending      bool                // report once the log is on disk
 	markerPending      bool                // the leader has requested an epoch marker
-	applyPending       bool                // rec was only partly applied and must be retried
+	applyPending       bool                // rec was only partly applied, or the replica is suspended; View starts over
 	restart            *restartPoint       // not nil while it waits to restart at the remote end
 	fetch              fetchState
 	txns               txnState

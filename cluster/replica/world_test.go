@@ -426,11 +426,15 @@ func newBatch(names ...int) []byte {
 
 // produce sends one batch to n and returns the pending answer.
 func (n *member) produce(acks int16, batch []byte) *pendingProduce {
+	return n.produceTo(0, acks, batch)
+}
+
+func (n *member) produceTo(number int32, acks int16, batch []byte) *pendingProduce {
 	h, err := record.ParseHeader(batch)
 	require.NoError(n.w.t, err)
 	return n.m.Produce(context.Background(), &partition.ProduceRequest{Acks: acks, Timeout: time.Hour,
 		Partitions: []partition.ProducePartition{
-			{ID: record.PartitionID{Topic: n.w.topic}, Records: batch, Header: h}}}).(*pendingProduce)
+			{ID: record.PartitionID{Topic: n.w.topic, Partition: number}, Records: batch, Header: h}}}).(*pendingProduce)
 }
 
 // answered returns the answer to a produce request of one batch, if it is there.
