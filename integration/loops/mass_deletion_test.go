@@ -3,7 +3,10 @@
 package loops
 
 import (
+	"fmt"
 	"path/filepath"
+	"slices"
+	"strings"
 	"testing"
 	"time"
 
@@ -12,7 +15,15 @@ import (
 	"cordwood/integration/harness"
 	"cordwood/integration/internal/e2e"
 	"cordwood/logstore/vfs"
+	"cordwood/transport/client"
 )
+
+// undeletedLogs counts the directories of a topic that a node has not renamed for deletion.
+func undeletedLogs(t *testing.T, n *harness.Node, topic string) int {
+	dirs, err := filepath.Glob(filepath.Join(n.DataDir(), topic+"-*"))
+	require.NoError(t, err)
+	return len(slices.DeleteFunc(dirs, func(dir string) bool { return strings.HasSuffix(dir, "-delete") }))
+}
 
 // TestFailoverOvertakesAMassDeletion kills a node while the others are deleting a large topic on slow disks. The partitions of other
 // topics must get new leaders before that deletion ends, and a new topic its logs.
@@ -22,14 +33,8 @@ func TestFailoverOvertakesAMassDeletion(t *testing.T) {
 	writers := writeToReplicas(c, []int32{2, 1, 3})
 	victim := c.Node(2)
 	c.CreateTopic("leak", 1000)
-	logsOfLeak := func(n *harness.Node, suffix string) int {
-		dirs, err := filepath.Glob(filepath.Join(n.DataDir(), "leak-*"+suffix))
-		require.NoError(t, err)
-		return len(dirs)
-	}
-	undeleted := func(n *harness.Node) int { return logsOfLeak(n, "") - logsOfLeak(n, "-delete") }
 	for _, n := range c.Others(victim) {
-		e2e.AwaitEqual(t, 1000, func() int { return undeleted(n) })
+		e2e.AwaitEqual(t, 1000, func() int { return undeletedLogs(t, n, "leak") })
 		// Four workers need a minute for the deletion.
 		require.NoError(t, n.SetRules(vfs.Rule{Op: vfs.OpRename, Path: "leak-*", Delay: vfs.Duration(250 * time.Millisecond)}))
 	}
@@ -40,7 +45,7 @@ func TestFailoverOvertakesAMassDeletion(t *testing.T) {
 	c.CreateTopicOn("other", [][]int32{{1, 3}})
 	c.Send("other", 0, "first")
 	for _, n := range c.Others(victim) {
-		require.Positive(t, undeleted(n), "the other topics have waited for the deletion on node %d", n.ID)
+		require.Positive(t, undeletedLogs(t, n, "leak"), "the other topics have waited for the deletion on node %d", n.ID)
 	}
 
 	// The deletion ends, and a new topic of the same name is not affected by it.
@@ -51,10 +56,41 @@ func TestFailoverOvertakesAMassDeletion(t *testing.T) {
 	c.Send("leak", 0, "new")
 	e2e.StartNode(t, victim)
 	for _, n := range c.Others(victim) {
-		e2e.AwaitEqual(t, 1, func() int { return undeleted(n) })
+		e2e.AwaitEqual(t, 1, func() int { return undeletedLogs(t, n, "leak") })
 	}
 	require.Equal(t, []string{"0:new"}, c.CommittedValues("leak"))
 	for rule, w := range writers {
 		c.StopAndVerify(rule, w).RequireOK(t)
+	}
+}
+
+// TestSlowDeletionRejectsNoWrites deletes the only topic while one node has a slow disk. Its followers on the other nodes are gone long
+// before its leaders, which must not report that as a fault.
+func TestSlowDeletionRejectsNoWrites(t *testing.T) {
+	e2e.Parallel(t)
+	for _, rule := range bothRules {
+		t.Run(rule, func(t *testing.T) {
+			e2e.Parallel(t)
+			const partitions, lagMax = 200, 2 * time.Second
+			settings := fmt.Sprintf("storage: { recovery_workers: 1 }\nreplication: { lag_time_max: %s }", lagMax)
+			c := e2e.Start(t, 3, harness.Options{Settings: settings})
+			slow := c.Node(1)
+			c.CreateTopic("leak", partitions, "commit.rule="+rule, "min.insync.replicas=2")
+			c.AwaitInSync("leak")
+			undeleted := func() int { return undeletedLogs(t, slow, "leak") }
+			e2e.AwaitEqual(t, partitions, undeleted)
+			require.NoError(t, slow.SetRules(vfs.Rule{Op: vfs.OpRename, Path: "leak-*", Delay: vfs.Duration(500 * time.Millisecond)}))
+
+			c.DeleteTopic("leak")
+			e2e.AwaitValue(t, time.Minute, "the deletion begins", undeleted, func(left int) bool { return left < partitions })
+			e2e.During(t, 3*lagMax, func() {
+				require.Empty(t, detailsOf(healthOfLeaks(c).Reasons, client.WritesRejected))
+				require.Zero(t, e2e.Metric(t, slow, `cordwood_acks_all_rejecting_partitions{reason="not_enough_replicas"}`))
+			})
+			require.Positive(t, undeleted(), "the deletion has ended too soon for this test")
+
+			require.NoError(t, slow.SetRules())
+			e2e.AwaitEqual(t, 0, undeleted)
+		})
 	}
 }
