@@ -73,21 +73,37 @@ func refusedWith(refusal *kerr.Error, code int16) error {
 	return kerr.ErrorForCode(code)
 }
 
-// newProducer writes one record to each partition that one node leads.
+// leaders returns the nodes that lead a partition of the leaked topic, sorted. A node that rests after a stall of its disk leads none.
+func (s *leakStage) leaders() []int32 {
+	var nodes []int32
+	for _, p := range s.topic.Partitions {
+		if p.Leader >= 0 {
+			nodes = append(nodes, p.Leader)
+		}
+	}
+	slices.Sort(nodes)
+	return slices.Compact(nodes)
+}
+
+// newProducer writes one record to each partition that one node leads. A request without partitions would count as admitted.
 func (s *leakStage) newProducer(ctx context.Context, n int64) error {
-	node := s.c.Nodes[n%int64(len(s.c.Nodes))]
+	leaders := s.leaders()
+	if len(leaders) == 0 {
+		return kerr.LeaderNotAvailable
+	}
+	leader := leaders[n%int64(len(leaders))]
 	records := []record.NewRecord{{Value: []byte("leak"), Timestamp: time.Now().UnixMilli()}}
 	header := record.NewHeader(0, records)
 	header.ProducerID, header.ProducerEpoch, header.BaseSequence = 1<<40+n, 0, 0
 	batch := record.AppendBatch(nil, header, record.AppendRecord(nil, &records[0], 0, header.BaseTimestamp))
 	topic := kmsg.ProduceRequestTopic{Topic: leakedTopic, TopicID: s.topic.TopicID}
 	for _, p := range s.topic.Partitions {
-		if p.Leader == int32(node.ID) {
+		if p.Leader == leader {
 			topic.Partitions = append(topic.Partitions, kmsg.ProduceRequestTopicPartition{Partition: p.Partition, Records: batch})
 		}
 	}
 	req := &kmsg.ProduceRequest{Acks: -1, TimeoutMillis: 30_000, Topics: []kmsg.ProduceRequestTopic{topic}}
-	resp, err := req.RequestWith(ctx, s.culprit(n).Broker(node.ID))
+	resp, err := req.RequestWith(ctx, s.culprit(n).Broker(int(leader)))
 	if err != nil {
 		return err
 	}
