@@ -39,8 +39,10 @@ const (
 	// budgetForTopics is a third of the default. Disk faults need development mode, whose journal takes memory for each file that the
 	// ledger does not count.
 	budgetForTopics = 48 << 20
-	// longRunExpiry is how long records, idle producers and idle transactional ids are kept. A leak must reach its limit sooner.
+	// longRunExpiry is how long records and idle transactional ids are kept. A leak must reach its limit sooner.
 	longRunExpiry = 4 * time.Minute
+	// producerExpiry is longer, because the leak of producers needs 400,000 appends. Two slow cores take over four minutes for those.
+	producerExpiry = 6 * time.Minute
 	// leakLimit bounds the time from the start of a leak until its state is gone.
 	leakLimit = 15 * time.Minute
 )
@@ -130,12 +132,12 @@ func longRunEnvironment() []string {
 	return []string{
 		"env", "CORDWOOD_HTTP_PPROF=true", "CORDWOOD_GROUPS_INITIAL_REBALANCE_DELAY=0s", "CORDWOOD_TOPICS_FILE_DELETE_DELAY_MS=5s",
 		"CORDWOOD_TIER_CACHE_BYTES=4MiB", // the default would still be filling in the last quarter
-		fmt.Sprint("CORDWOOD_STORAGE_PRODUCER_ID_EXPIRATION=", longRunExpiry),
+		fmt.Sprint("CORDWOOD_STORAGE_PRODUCER_ID_EXPIRATION=", producerExpiry),
 		fmt.Sprint("CORDWOOD_TRANSACTIONS_ID_EXPIRATION=", longRunExpiry),
 	}
 }
 
-// longRunFaults leaves out the jumps of clocks. They are longer than longRunExpiry, so nodes would rightly forget active producers.
+// longRunFaults leaves out the jumps of clocks. They can exceed producerExpiry, so nodes would rightly forget active producers.
 func longRunFaults() []string {
 	return []string{"process", "network", "disk", "membership", nemesis.StoreClass, "powerall", "stalldisk"}
 }
