@@ -40,9 +40,10 @@ func killAfterCheckpoint(t *testing.T, e *e2e.Endpoint, dir, flags string) {
 	require.Error(t, killed.Wait())
 }
 
+// TestPreviousVersionSharesBackups obeys -sample, because each release costs a build.
 func TestPreviousVersionSharesBackups(t *testing.T) {
 	e2e.OptIn(t, "mixed")
-	for _, r := range releases {
+	for _, r := range sampledReleases(t) {
 		if r.level >= metadata.ImportLevel {
 			t.Run(r.commit, func(t *testing.T) { shareBackups(t, r.build(t)) })
 		}
