@@ -38,7 +38,7 @@ func TestCommitRuleIsTheSameWhicheverToolSetsIt(t *testing.T) {
 
 	var records []string
 	for _, name := range []string{"o", "k"} {
-		for _, v := range e2e.AwaitPartitions(t, c.Nodes[0], name, 30*time.Second, "the quorum rule in force",
+		for _, v := range c.AwaitEverywhere(name, 30*time.Second, "the quorum rule in force",
 			func(v client.Partition) bool { return e2e.Settled(v) && v.Info.Rule == "quorum" }) {
 			records = append(records, fmt.Sprintf("%d: %s %s %s %d %d", v.Number, v.Info.Rule, v.Info.Durability, v.Info.Recovery, v.Info.MinISR,
 				len(v.Replicas)))

@@ -19,7 +19,7 @@ import (
 func awaitPreferredLeaders(t *testing.T, c *e2e.Cluster, topic string) {
 	t.Helper()
 	c.AwaitInSync(topic)
-	e2e.AwaitPartitions(t, c.Answering()[0], topic, e2e.LongWait, "preferred leaders", func(p client.Partition) bool {
+	c.AwaitEverywhere(topic, e2e.LongWait, "preferred leaders", func(p client.Partition) bool {
 		return p.Leader == p.Replicas[0]
 	})
 }
@@ -70,19 +70,17 @@ func changeRuleWithMarkers(t *testing.T, c *e2e.Cluster, topic string) {
 	e2e.AwaitFenced(t, c.Node(1), c.Node(3), e2e.LongWait)
 	running := e2e.At(t, c.Node(1).External)
 	running.CLI("topic", "alter", topic, "--durability", "disk").RequireExit(0)
-	e2e.AwaitPartitions(t, c.Node(1), topic, e2e.LongWait, "disk durability", func(p client.Partition) bool {
+	c.AwaitEverywhere(topic, e2e.LongWait, "disk durability", func(p client.Partition) bool {
 		return p.Info.Durability == metadata.DurabilityDisk
 	})
 	require.Contains(t, running.CLI("topic", "alter", topic, "--commit", "quorum").RequireExit(0).Stderr, "writes an epoch marker")
-	awaitRule(t, c, topic, metadata.RuleQuorum)
+	awaitRule(c, topic, metadata.RuleQuorum)
 	e2e.StartNode(t, c.Node(3))
 	c.AwaitInSync(topic)
 }
 
-func awaitRule(t *testing.T, c *e2e.Cluster, topic string, rule metadata.CommitRule) {
-	e2e.AwaitPartitions(t, c.Node(1), topic, e2e.LongWait, "the rule "+string(rule), func(p client.Partition) bool {
-		return p.Info.Rule == rule
-	})
+func awaitRule(c *e2e.Cluster, topic string, rule metadata.CommitRule) {
+	c.AwaitEverywhere(topic, e2e.LongWait, "the rule "+string(rule), func(p client.Partition) bool { return p.Info.Rule == rule })
 }
 
 // Debezium's MySQL connector reads its schema history until a record has the last offset, and skips records without a value.
@@ -106,7 +104,7 @@ func TestSchemaHistoryIsReadableAfterChangesOfRule(t *testing.T) {
 	}
 	for _, rule := range []metadata.CommitRule{metadata.RuleQuorum, metadata.RuleISR} {
 		c.CLI("topic", "alter", topic, "--commit", string(rule)).RequireExit(0)
-		awaitRule(t, c, topic, rule)
+		awaitRule(c, topic, rule)
 		requireReadable(1, 0)
 	}
 

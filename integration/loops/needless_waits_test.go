@@ -84,7 +84,7 @@ func TestSlowHeartbeatsLoseNoAcksOneRecord(t *testing.T) {
 	e2e.StopNodes(t, c.Node(5)) // so that the move cannot finish
 	writers := e2e.Writers{"t": startAcksOneWriter(c, "t")}
 	c.CLIf("partition move t/0 --to 1,4,5").RequireExit(0)
-	e2e.AwaitPartitions(t, c.Node(1), "t", e2e.LongWait, "node 4 in sync", func(p client.Partition) bool { return slices.Contains(p.ISR, 4) })
+	c.AwaitEverywhere("t", e2e.LongWait, "node 4 in sync", func(p client.Partition) bool { return slices.Contains(p.ISR, 4) })
 	require.Contains(t, c.CLIf("partition move t/0").RequireExit(0).Stdout, "The move waits for node 5, which is down.")
 
 	c.CLIf("partition elect t/0 --to 4").RequireExit(0)

@@ -171,9 +171,7 @@ func TestPartitionOutsideLeaderRacksIsNamed(t *testing.T) {
 	require.Regexp(t, remedy, c.CLIf("doctor --timeout 1m").Stdout) // the controller has a tenth of that to report
 
 	c.CLI(strings.Fields(remedy.FindStringSubmatch(health)[1])...).RequireExit(0)
-	for _, n := range c.Nodes {
-		e2e.AwaitPartitions(t, n, "far", e2e.LongWait, "the listed rack leads", func(p client.Partition) bool { return p.Leader == 3 })
-	}
+	c.AwaitEverywhere("far", e2e.LongWait, "the listed rack leads", func(p client.Partition) bool { return p.Leader == 3 })
 	require.NotContains(t, c.CLIf("health --exit-when-healthy --timeout 1m").RequireExit(0).Stdout, "outside-leader-racks")
 }
 

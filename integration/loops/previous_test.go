@@ -73,10 +73,8 @@ func upgradeFrom(t *testing.T, r release) {
 			progress()
 			target := []int32{int32(n.ID%3 + 1), int32((n.ID+1)%3 + 1)}
 			c.CLI("partition", "move", "moving/0", "--to", list(target)).RequireExit(0)
-			for _, each := range c.Nodes {
-				e2e.AwaitPartitions(t, each, "moving", time.Minute, "the reassignment",
-					func(v client.Partition) bool { return e2e.Settled(v) && slices.Equal(v.Replicas, target) })
-			}
+			c.AwaitEverywhere("moving", time.Minute, "the reassignment",
+				func(v client.Partition) bool { return e2e.Settled(v) && slices.Equal(v.Replicas, target) })
 			table.Add(to.name, n.ID, before, c.Info().Controller, writers["isr"].Acked())
 			if to.name == "this" && r.level < metadata.TransactionsLevel {
 				find := &kmsg.FindCoordinatorRequest{CoordinatorType: 1, CoordinatorKeys: []string{"too-early"}}

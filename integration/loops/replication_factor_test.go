@@ -20,16 +20,15 @@ func TestMoreReplicasPointOutAWeakMinISR(t *testing.T) {
 	warning := c.CLI("topic", "alter", "orders", "-r", "3").RequireExit(0).Stderr
 	_, advice, found := strings.Cut(warning, "run: cordwood ")
 	require.True(t, found, warning)
-	e2e.AwaitPartitions(t, c.Node(1), "orders", e2e.LongWait, "three replicas", func(p client.Partition) bool {
+	c.AwaitEverywhere("orders", e2e.LongWait, "three replicas", func(p client.Partition) bool {
 		return len(p.Present()) == 3 && p.Transition == ""
 	})
 	awaitMinISR := func(want int32) {
-		e2e.AwaitPartitions(t, c.Node(1), "orders", e2e.LongWait, "min ISR", func(p client.Partition) bool { return p.Info.MinISR == want })
+		c.AwaitEverywhere("orders", e2e.LongWait, "min ISR", func(p client.Partition) bool { return p.Info.MinISR == want })
 	}
 	awaitMinISR(1)
 
 	c.CLI(strings.Fields(advice)...).RequireExit(0)
 	awaitMinISR(2)
-	c.AwaitMetadata()
 	require.NotContains(t, c.CLI("topic", "alter", "orders", "-r", "3").RequireExit(0).Stderr, "min.insync.replicas")
 }

@@ -48,7 +48,7 @@ func (c *tieredCluster) elect(topic string, n *harness.Node, flags ...string) {
 func (c *tieredCluster) move(topic, target string) {
 	c.t.Helper()
 	c.CLI("partition", "move", topic+"/0", "--to", target).RequireExit(0)
-	e2e.AwaitPartitions(c.t, c.Answering()[0], topic, e2e.LongWait, "the move", func(p client.Partition) bool {
+	c.AwaitEverywhere(topic, e2e.LongWait, "the move", func(p client.Partition) bool {
 		return e2e.Settled(p) && list(p.Replicas) == target
 	})
 }

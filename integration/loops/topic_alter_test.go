@@ -21,9 +21,7 @@ func TestAlterPredictsTheGuarantees(t *testing.T) {
 	c.AwaitTopic("t")
 	admin := c.Admin()
 	inForce := func() client.Guarantees {
-		for _, n := range c.Nodes {
-			e2e.AwaitPartitions(t, n, "t", 30*time.Second, "the end of the change", e2e.Settled)
-		}
+		c.AwaitEverywhere("t", 30*time.Second, "the end of the change", e2e.Settled)
 		topics, err := admin.Describe(e2e.Context(t, 30*time.Second), "t")
 		require.NoError(t, err)
 		g := client.Guarantees{Commit: topics[0].Commit, MinISR: int(topics[0].Partitions[0].Info.MinISR)}

@@ -78,9 +78,18 @@ func (c *Cluster) awaitFirstReplicas(topic string, assignment [][]int32) {
 // AwaitTopic waits until every node that responds has a topic in its metadata.
 func (c *Cluster) AwaitTopic(topic string) {
 	c.t.Helper()
+	c.AwaitEverywhere(topic, 30*time.Second, "the topic", func(client.Partition) bool { return true })
+}
+
+// AwaitEverywhere waits until all partitions of a topic are as wanted in the metadata of every node that responds, and returns them.
+// A test needs it before a command that depends on that state, because the command may ask any node.
+func (c *Cluster) AwaitEverywhere(topic string, limit time.Duration, what string,
+	want func(client.Partition) bool) (partitions []client.Partition) {
+	c.t.Helper()
 	for _, n := range c.Answering() {
-		AwaitPartitions(c.t, n, topic, 30*time.Second, "the topic", func(client.Partition) bool { return true })
+		partitions = AwaitPartitions(c.t, n, topic, limit, what, want)
 	}
+	return partitions
 }
 
 // DeleteTopic deletes a topic, and waits until every node that responds has applied the deletion. It compares topic IDs, because a
