@@ -378,6 +378,7 @@ func (b *Broker) openReplicas() error {
 		FollowerReads: c.FollowerReads(), IsolatedWrites: c.IsolatedWrites, OnCommit: b.delays.observeCommit,
 		Workers: b.workers.recovery, SyncWorkers: b.workers.sync, AppendWorkers: b.workers.append, CleanWorkers: b.workers.compaction,
 		Fetchers: b.workers.fetchers, FetchBatches: b.fetchBatches, Yield: b.yield, DeltaWaits: b.deltas.waiting,
+		OnUnsafeElection: b.reportUnsafeElection,
 	}
 	err := b.openTier(&opt)
 	if err != nil {

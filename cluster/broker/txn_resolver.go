@@ -10,10 +10,8 @@ import (
 	"golang.org/x/sync/errgroup"
 
 	"cordwood/cluster/loop"
-	"cordwood/fsm/metadata"
 	"cordwood/fsm/partition"
 	"cordwood/fsm/txn"
-	"cordwood/transport/console"
 )
 
 const (
@@ -127,19 +125,4 @@ func (l *txnLogs) stillOpen(open partition.OpenTxn) bool {
 	return err == nil && slices.ContainsFunc(all, func(t partition.OpenTxn) bool {
 		return t.ProducerID == open.ProducerID && t.FirstOffset == open.FirstOffset
 	})
-}
-
-// reportTxnLoss reports the abort of a transaction that may have been committed: in this node's log, metrics, health and console.
-func (b *Broker) reportTxnLoss(open partition.OpenTxn) {
-	topic, now := topicName(b.controller.Image(), open.Partition), b.wall()
-	b.log.Error("aborted a transaction whose outcome is unknown: committed records may be lost", "component", "replica",
-		"kind", metadata.EventDataLoss, "topic", topic, "partition", open.Partition.Partition, "producerId", open.ProducerID,
-		"producerEpoch", open.ProducerEpoch, "firstOffset", open.FirstOffset)
-	b.controller.CountDataLoss()
-	b.history.NoteTransactionLoss(open.Partition, open.FirstOffset, now)
-	text := fmt.Sprintf("%s/%d may have lost records from offset %d: aborted a transaction of producer %d whose outcome is unknown",
-		topic, open.Partition.Partition, open.FirstOffset, open.ProducerID)
-	b.events.mu.Lock()
-	defer b.events.mu.Unlock()
-	b.events.add(clusterEvent{Event: console.Event{At: now.UnixMilli(), Level: "bad", Topic: topic, Text: text}})
 }

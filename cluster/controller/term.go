@@ -232,7 +232,7 @@ func (t *term) logEvent(e metadata.Event) {
 	}
 	if e.Unsafe != nil {
 		first, counted := e.Lost()
-		args = append(args, "mayBeGoneFrom", first, "committedBelow", counted)
+		args = append(args, "lossEpoch", e.LossEpoch, "mayBeGoneFrom", first, "committedBelow", counted)
 	}
 	if e.Range != nil {
 		args = append(args, "mayBeGoneFrom", e.Range.From, "mayBeGoneBelow", e.Range.End)

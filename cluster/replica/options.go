@@ -65,6 +65,9 @@ type Options struct {
 	IsolatedWrites bool
 	// OnCommit receives the follower that completed a commit, and how long after its append. It must not block and may be nil.
 	OnCommit func(follower int32, waited time.Duration)
+	// OnUnsafeElection is called when a replica learns that an unsafe election has chosen it, before it leads. After a crash or a disk
+	// error it may be called again. It must not block and may be nil.
+	OnUnsafeElection func(id record.PartitionID, lossEpoch int32)
 	// Delay is added to the round trip to every leader, for tests of distant replicas. It may be nil.
 	Delay func() time.Duration
 	// Sure reports whether this node holds the leader lease: it led the partition in that epoch at the last heartbeat response, and its
@@ -113,6 +116,9 @@ func (o *Options) defaults() {
 	}
 	if o.OnCommit == nil {
 		o.OnCommit = func(int32, time.Duration) {}
+	}
+	if o.OnUnsafeElection == nil {
+		o.OnUnsafeElection = func(record.PartitionID, int32) {}
 	}
 	if o.Now == nil {
 		o.Now = time.Now

@@ -37,6 +37,8 @@ type node interface {
 	stuckNodes() []int32
 	// committed calls Options.OnCommit.
 	committed(follower int32, waited time.Duration)
+	// electedUnsafely calls Options.OnUnsafeElection.
+	electedUnsafely(id record.PartitionID, lossEpoch int32)
 	// collectWaits schedules Partition.collectWaits until that returns false.
 	collectWaits(p *Partition)
 	// queueSample makes the next Manager.Traffic visit p.

@@ -56,6 +56,35 @@ func (p *Partition) hasUnusedEpoch(role partition.Role) bool {
 	return role == partition.RoleFollow && p.log.LastEpoch() != partition.EpochBefore(p.log.EndOffset(), p.log)
 }
 
+// applyUnsafeElection adapts the log to an unsafe election. The caller holds writeMu.
+//
+// SetLoss comes last, so that a restart before it repeats all steps. That is why the chosen replica reports the election too: the
+// controller's report is missing if its term ends before it has applied its own command. A chosen replica that is no longer trusted has
+// lost the log that won, and may have a new one, to which every past election is new.
+func (p *Partition) applyUnsafeElection(rec *metadata.Partition, t partition.Transition) error {
+	if t.Chosen && metadata.Trusted(rec, p.me, p.node.brokers().Broker) {
+		p.node.electedUnsafely(p.id, t.LossEpoch)
+	}
+	if err := p.resolvePartialLog(rec, t.Chosen); err != nil {
+		return err
+	}
+	if !t.Chosen {
+		if err := p.markDisputedEpochs(rec); err != nil {
+			return err
+		}
+	}
+	if err := p.log.SetLoss(t.LossEpoch, t.LossHW); err != nil {
+		return err
+	}
+	p.logger().Warn("unsafe election: committed records may be lost; high watermark reset", "lossEpoch", t.LossEpoch,
+		"highWatermark", t.LossHW)
+	return nil
+}
+
+func (m *Manager) electedUnsafely(id record.PartitionID, lossEpoch int32) {
+	m.opt.OnUnsafeElection(id, lossEpoch)
+}
+
 // changeRole carries out a transition that changes the log or the role.
 func (p *Partition) changeRole(rec *metadata.Partition, t partition.Transition, now time.Time) (removed bool, err error) {
 	p.writeMu.Lock()
@@ -64,17 +93,7 @@ func (p *Partition) changeRole(rec *metadata.Partition, t partition.Transition, 
 		defer p.node.beginDiskCall(otherDiskCall).end()
 	}
 	if t.Loss && t.Role != partition.RoleRemoved {
-		err = p.resolvePartialLog(rec, t.Chosen) // before SetLoss: a restart in between applies the loss again
-		if err == nil && !t.Chosen {
-			err = p.markDisputedEpochs(rec)
-		}
-		if err == nil {
-			err = p.log.SetLoss(t.LossEpoch, t.LossHW)
-		}
-		if err == nil {
-			p.logger().Warn("unsafe election: committed records may be lost; high watermark reset", "lossEpoch", t.LossEpoch,
-				"highWatermark", t.LossHW)
-		}
+		err = p.applyUnsafeElection(rec, t)
 	}
 	fork := p.log.Fork() // prepareLogToLead ends it
 	if err == nil && t.StartLeading {

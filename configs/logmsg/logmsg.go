@@ -20,6 +20,8 @@ const (
 	Registered = "registered"
 	// Leading is logged, at DEBUG, by a replica that becomes the leader of its partition.
 	Leading = "leading"
+	// ElectedUnsafely is logged by the replica that an unsafe election has chosen. It repeats the controller's DataLossPossible event.
+	ElectedUnsafely = "an unsafe election has chosen this replica: acknowledged records may be lost"
 	// NodeGone is logged when gossip declares a peer dead.
 	NodeGone = "peer is unreachable"
 	// MajorityLost is logged by a node that cannot reach a majority of the voters.

@@ -45,6 +45,7 @@ type Event struct {
 	Topic     string             `json:"topic"` // empty unless the event is about a partition
 	Detail    string             `json:"detail"`
 	Unsafe    *UnsafeElection    `json:"unsafe,omitempty"` // of DataLossPossible after an unsafe election
+	LossEpoch int32              `json:"-"`                // with Unsafe: the leader epoch that the election begins
 	Remote    *RemoteLog         `json:"-"`                // with Unsafe, in a tiered partition
 	Range     *LostRange         `json:"range,omitempty"`  // of DataLossPossible after a damaged range was given up
 

@@ -127,6 +127,7 @@ func (s *State) unsafeElect(e UnsafeElection) error {
 	s.partitionEvent(EventDataLoss, next, e.Leader.ID, "")
 	event := &s.pending.events[len(s.pending.events)-1]
 	event.Unsafe, event.Remote = &e, s.head.RemoteLog(e.Partition)
+	event.LossEpoch = next.LossEpoch
 	event.before = old
 	event.Detail = lossDetail(event)
 	return nil

@@ -113,7 +113,7 @@ func (r *reboot) readElections(t *testing.T, lines []e2e.LogLine) {
 		switch {
 		case l.Kind == "BrokerRegistered":
 			registered[l.Broker] = l.Time
-		case l.Kind == "DataLossPossible":
+		case l.Kind == "DataLossPossible" && l.Msg != logmsg.ElectedUnsafely:
 			_, twice := r.electedEnds[l.Partition]
 			require.False(t, twice, "two loss events of partition %d", l.Partition)
 			r.electedEnds[l.Partition] = electedLogEnd(t, l)

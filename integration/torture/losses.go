@@ -5,6 +5,7 @@ import (
 	"encoding/json"
 	"errors"
 	"io"
+	"maps"
 	"os"
 	"slices"
 	"time"
@@ -45,9 +46,17 @@ type logLine struct {
 	Kind      string    `json:"kind"`
 	Topic     string    `json:"topic"`
 	Partition int32     `json:"partition"`
+	LossEpoch int32     `json:"lossEpoch"` // only of an unsafe election, and not before 0.9.0
 	From      int64     `json:"mayBeGoneFrom"`
 	End       int64     `json:"mayBeGoneBelow"` // only if a damaged range was given up
 	First     *int64    `json:"firstOffset"`    // in place of From, if the leader aborted an orphaned transaction
+}
+
+// election identifies an unsafe election.
+type election struct {
+	topic     string
+	partition int32
+	lossEpoch int32
 }
 
 const (
@@ -76,6 +85,10 @@ func (r *Remains) parseLog(log io.Reader, h *history.Header) error {
 	if r.Events == nil {
 		r.Events = map[Event]int{}
 	}
+	if r.leaderReports == nil {
+		r.controllerReports = map[election]bool{}
+		r.leaderReports = map[election]logLine{}
+	}
 	lines := bufio.NewScanner(log)
 	lines.Buffer(nil, maxLogLineBytes)
 	for lines.Scan() {
@@ -93,9 +106,25 @@ func (r *Remains) parseLog(log io.Reader, h *history.Header) error {
 		if l.Kind != lossKind || givenUp {
 			continue
 		}
+		id := election{l.Topic, l.Partition, l.LossEpoch}
+		if l.Message == logmsg.ElectedUnsafely {
+			r.leaderReports[id] = l
+			continue
+		}
+		r.controllerReports[id] = true
 		r.addLoss(&l, h)
 	}
 	return lines.Err()
+}
+
+// addMissedElections adds the unsafe elections that only the elected replica has logged. It must follow the parseLog of all nodes.
+func (r *Remains) addMissedElections(h *history.Header) {
+	byTime := func(a, b election) int { return r.leaderReports[a].Time.Compare(r.leaderReports[b].Time) }
+	for _, id := range slices.SortedFunc(maps.Keys(r.leaderReports), byTime) {
+		if !r.controllerReports[id] {
+			r.addLoss(new(r.leaderReports[id]), h)
+		}
+	}
 }
 
 // addLoss adds a node's report, if it is about a topic that the run checks.

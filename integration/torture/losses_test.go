@@ -1,12 +1,14 @@
 package torture
 
 import (
+	"fmt"
 	"strings"
 	"testing"
 	"time"
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/configs/logmsg"
 	"cordwood/integration/torture/history"
 )
 
@@ -40,6 +42,25 @@ func TestLossOfAbortedOrphanStartsAtItsFirstOffset(t *testing.T) {
 	h := &history.Header{Topics: []history.Topic{{Name: "t"}}, Keys: []history.Key{{}}}
 	require.NoError(t, r.parseLog(strings.NewReader(`{"kind":"DataLossPossible","topic":"t","firstOffset":81}`), h))
 	require.Equal(t, []history.Loss{{From: 81, To: noEnd, Orphan: true}}, r.Losses)
+}
+
+func TestUnsafeElectionCountsOnceWhoeverLogsIt(t *testing.T) {
+	began := time.Date(2027, 1, 2, 3, 4, 0, 0, time.UTC)
+	h := &history.Header{Began: began, Topics: []history.Topic{{Name: "t"}}, Keys: []history.Key{{}}}
+	line := func(message string, second, lossEpoch, from int) string {
+		return fmt.Sprintf(`{"time":"2027-01-02T03:04:0%dZ","msg":%q,"kind":"DataLossPossible","topic":"t","lossEpoch":%d,"mayBeGoneFrom":%d}`,
+			second, message, lossEpoch, from) + "\n"
+	}
+	leader := line(logmsg.ElectedUnsafely, 2, 4, 10) + line(logmsg.ElectedUnsafely, 5, 6, 20) + line(logmsg.ElectedUnsafely, 7, 6, 20)
+	controller := line("metadata changed", 1, 4, 10)
+	for _, logs := range [][]string{{leader, controller}, {controller, leader}} {
+		var r Remains
+		for _, log := range logs {
+			require.NoError(t, r.parseLog(strings.NewReader(log), h))
+		}
+		r.addMissedElections(h)
+		require.Equal(t, []history.Loss{{From: 10, To: noEnd, At: time.Second}, {From: 20, To: noEnd, At: 7 * time.Second}}, r.Losses)
+	}
 }
 
 func TestRangeThatWasGivenUpExcusesNoLoss(t *testing.T) {

@@ -130,6 +130,9 @@ type Remains struct {
 
 	schemasLost  bool     // they reported a loss in the schema registry's topic
 	lostCounters []string // the counters in which they reported a loss
+
+	controllerReports map[election]bool    // the unsafe elections that a controller logged
+	leaderReports     map[election]logLine // those that the elected replica logged
 }
 
 // How long the phases of a run may take.
@@ -358,6 +361,7 @@ func (r *runner) drive(ctx context.Context) (err error) {
 		return err
 	}
 	r.events = collected.Events
+	collected.addMissedElections(&r.rec.h.Header)
 	r.noteSchemaLoss(&collected)
 	r.noteCounterLosses(&collected)
 	markMediaLosses(collected.Losses, collected.Copies, r.rec.faults(), r.intactTimes())

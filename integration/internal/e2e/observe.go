@@ -13,6 +13,7 @@ import (
 
 	"github.com/stretchr/testify/require"
 
+	"cordwood/configs/logmsg"
 	"cordwood/integration/harness"
 )
 
@@ -42,6 +43,7 @@ type LogLine struct {
 	Topic         string
 	Partition     int
 	Broker        int
+	LossEpoch     int
 	MayBeGoneFrom int64
 	Detail        string // of a metadata event
 	Reason        string
@@ -104,9 +106,15 @@ func (c *Cluster) AwaitLog(mark LogMark, limit time.Duration, what string, match
 	})
 }
 
-// Events returns the metadata events of a kind.
+// Events returns the metadata events of a kind. Of an unsafe election, which two nodes log, it returns the controller's line if there is one.
 func Events(lines []LogLine, kind string) []LogLine {
-	return slices.DeleteFunc(slices.Clone(lines), func(l LogLine) bool { return l.Kind != kind })
+	events := slices.DeleteFunc(slices.Clone(lines), func(l LogLine) bool { return l.Kind != kind })
+	repeatsController := func(l LogLine) bool {
+		return l.Msg == logmsg.ElectedUnsafely && slices.ContainsFunc(events, func(other LogLine) bool {
+			return other.Msg != l.Msg && other.Topic == l.Topic && other.Partition == l.Partition && other.LossEpoch == l.LossEpoch
+		})
+	}
+	return slices.DeleteFunc(slices.Clone(events), repeatsController)
 }
 
 // Metric returns one series of a node, which must have it.

@@ -26,6 +26,8 @@ type History struct {
 
 	losses map[lossKey]possibleLoss // separate from changes, where later entries would displace them
 
+	lastElections map[record.PartitionID]unsafeElection // losses merges the offsets of several
+
 	removed   int32     // node that was removed from the cluster last
 	removedAt time.Time // zero: before this node's start
 }
@@ -34,6 +36,7 @@ type History struct {
 func New() *History {
 	return &History{
 		changes: map[record.PartitionID][]metadata.Past{}, perPartition: maxChangesPerPartition, losses: map[lossKey]possibleLoss{},
+		lastElections: map[record.PartitionID]unsafeElection{},
 	}
 }
 
@@ -63,6 +66,7 @@ func (h *History) Note(d *metadata.Delta, at time.Time) {
 		if p.New == nil {
 			h.total -= len(h.changes[id])
 			delete(h.changes, id)
+			delete(h.lastElections, id)
 			delete(h.losses, lossKey{PartitionID: id})
 			delete(h.losses, lossKey{PartitionID: id, transaction: true})
 			delete(h.losses, lossKey{PartitionID: id, givenUp: true})

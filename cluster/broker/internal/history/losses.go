@@ -26,17 +26,35 @@ type possibleLoss struct {
 	at   time.Time // of the last loss; zero if it preceded this node's start
 }
 
+// unsafeElection is what one unsafe election has reported.
+type unsafeElection struct {
+	lossEpoch int32
+	from      int64 // first offset that may have been lost
+}
+
 // noteLosses records the unsafe elections of a delta, and the ranges that it gives up. The caller holds mu.
 func (h *History) noteLosses(d *metadata.Delta, at time.Time) {
 	for _, e := range d.Events {
 		switch {
 		case e.Unsafe != nil:
 			from, _ := e.Lost()
+			h.lastElections[e.Partition] = unsafeElection{lossEpoch: e.LossEpoch, from: from}
 			h.addLoss(lossKey{PartitionID: e.Partition}, possibleLoss{from: from, at: at})
 		case e.Range != nil:
 			h.addLoss(lossKey{PartitionID: e.Partition, givenUp: true}, possibleLoss{from: e.Range.From, end: e.Range.End, at: at})
 		}
 	}
+}
+
+// LostFrom returns the first offset that the unsafe election with a loss epoch may have lost. If this node knows that election only from
+// a snapshot, or a later one has followed, the offset is 0, which is never too high.
+func (h *History) LostFrom(id record.PartitionID, lossEpoch int32) int64 {
+	h.mu.Lock()
+	defer h.mu.Unlock()
+	if last := h.lastElections[id]; last.lossEpoch == lossEpoch {
+		return last.from
+	}
+	return 0
 }
 
 // NoteTransactionLoss records the abort of a transaction with an unknown outcome, which began at an offset.

@@ -11,6 +11,20 @@ import (
 	"cordwood/transport/dialect"
 )
 
+func TestLostFromIsThatOfOneElection(t *testing.T) {
+	h, id := New(), record.PartitionID{Topic: record.NewTopicID()}
+	elect := func(lossEpoch int32, end int64) {
+		e := metadata.Event{Partition: id, LossEpoch: lossEpoch, Unsafe: &metadata.UnsafeElection{Reports: []metadata.ReplicaReport{{End: end}}}}
+		h.noteLosses(&metadata.Delta{Events: []metadata.Event{e}}, time.Time{})
+	}
+	require.Zero(t, h.LostFrom(id, 2), "known only from a snapshot")
+	elect(2, 5)
+	require.EqualValues(t, 5, h.LostFrom(id, 2))
+	elect(4, 9)
+	require.EqualValues(t, 9, h.LostFrom(id, 4))
+	require.Zero(t, h.LostFrom(id, 2), "the offset of a later election would be too high")
+}
+
 func TestPossibleLossIsReportedForAnHour(t *testing.T) {
 	w := &world{t: t, state: metadata.NewState(), h: New()}
 	w.apply(&metadata.SetCluster{ClusterID: "c", Level: metadata.LatestLevel})
