@@ -15,6 +15,7 @@ import (
 	"github.com/stretchr/testify/require"
 	"github.com/twmb/franz-go/pkg/kgo"
 
+	"cordwood/configs/logmsg"
 	"cordwood/fsm/metadata"
 	"cordwood/integration/harness"
 	"cordwood/integration/internal/e2e"
@@ -31,6 +32,9 @@ func startWithTwoBrokers(t *testing.T) *e2e.Cluster {
 // begins exactly there. The cluster cannot always know that, so the event must name either that offset or the winner's high watermark.
 func electedLogEnd(t *testing.T, event e2e.LogLine) int64 {
 	t.Helper()
+	if event.Msg == logmsg.ElectedUnsafely { // the controller has missed the election, and only its line has the log end
+		return event.MayBeGoneFrom
+	}
 	_, report, found := strings.Cut(event.Detail, fmt.Sprintf("; broker %d: ", event.Broker))
 	require.True(t, found, event)
 	var lastEpoch, end, highWatermark int64

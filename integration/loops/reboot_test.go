@@ -107,16 +107,17 @@ func (r *reboot) run(t *testing.T, rng *rand.Rand, flush string) {
 func (r *reboot) readElections(t *testing.T, lines []e2e.LogLine) {
 	t.Helper()
 	r.electedEnds = map[int]int64{}
+	for _, l := range e2e.Events(lines, "DataLossPossible") {
+		_, twice := r.electedEnds[l.Partition]
+		require.False(t, twice, "two loss events of partition %d", l.Partition)
+		r.electedEnds[l.Partition] = electedLogEnd(t, l)
+	}
 	registered := map[int]time.Time{}
 	led := map[int]time.Time{}
 	for _, l := range lines {
 		switch {
 		case l.Kind == "BrokerRegistered":
 			registered[l.Broker] = l.Time
-		case l.Kind == "DataLossPossible" && l.Msg != logmsg.ElectedUnsafely:
-			_, twice := r.electedEnds[l.Partition]
-			require.False(t, twice, "two loss events of partition %d", l.Partition)
-			r.electedEnds[l.Partition] = electedLogEnd(t, l)
 		case l.Msg == logmsg.Leading && l.Topic == "loop":
 			if _, ok := led[l.Partition]; !ok {
 				led[l.Partition] = l.Time

@@ -21,7 +21,7 @@ var Rollbacks = []Mutant{
 		{partition, `return fork.Contradicted || uploadedSince`, `return fork.Contradicted || false && uploadedSince`},
 	}},
 	{"forkWinnerUnmarked", "replicas compare disputed epochs with an elected log of the lost history", []Edit{
-		{replica, `if err == nil && !t.Chosen {`, `if false {`},
+		{replica, `if !t.Chosen {`, `if false {`},
 	}},
 	{"forkRepaired", "a forked log is repaired with the records of another history", []Edit{
 		{replica, `if a.p.disputes(q.Epoch) {`, `if false {`},
