@@ -147,7 +147,7 @@ func lossesLoggedByNode4(c *e2e.Cluster, mark e2e.LogMark, topic string) (offset
 func TestUnsafeElectionIsLoggedIfTheControllerStepsDown(t *testing.T) {
 	e2e.Parallel(t)
 	c := startWithoutSafeLeaders(t)
-	controller := c.Node(int(c.Info().Controller))
+	controller := c.Node(c.Info().Controller)
 	otherVoters := slices.DeleteFunc(slices.Clone(c.Nodes[:3]), func(n *harness.Node) bool { return n == controller })
 	admin := e2e.At(t, controller.External).Admin()
 	mark := c.MarkLogs()

@@ -106,7 +106,7 @@ func (c *Cluster) AwaitLog(mark LogMark, limit time.Duration, what string, match
 	})
 }
 
-// Events returns the metadata events of a kind. Of an unsafe election, which two nodes log, it returns the controller's line if there is one.
+// Events returns the metadata events of a kind. Two nodes log an unsafe election; it returns the controller's line if there is one.
 func Events(lines []LogLine, kind string) []LogLine {
 	events := slices.DeleteFunc(slices.Clone(lines), func(l LogLine) bool { return l.Kind != kind })
 	repeatsController := func(l LogLine) bool {
