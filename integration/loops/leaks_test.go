@@ -246,6 +246,8 @@ func TestLeakOfProducersStopsOnlyItsClient(t *testing.T) {
 		held := e2e.Metric(t, s.c.Node(1), `cordwood_state_bytes{kind="producers"}`) / fsmledger.ProducerBytes
 		return e2e.Check(states <= held && held < states*1.01, held, states)
 	})
+	// The restart has renewed the culprit's allowance on node 1, and the leak can use that up only while node 1 leads.
+	awaitPreferredLeaders(t, s.c, leakedTopic)
 	s.run(producerLeak)
 	s.requireRecovery(fsmledger.Producers, s.franzProducer("pipelined"))
 }
