@@ -224,6 +224,14 @@ good | ci | alone | | |
 	require.Regexp(t, `output of good\n\n=== bad has failed\n\+ make bad seed=\d+\nwant 1, got 2\nmake: .*\nbad `, run("! tools/suites.sh ci"))
 }
 
+func TestCINamesTheErrorOfAFailedTestInItsLastLines(t *testing.T) {
+	run := repositoryWithSuites(t, `bad | ci | alone | | |
+	@echo 'a_test.go:7: no room'; echo 'last lines of node 1:'; echo '--- FAIL: TestA'; seq 100; false
+`)
+	require.Regexp(t, `\nbad +failed.*\n--- FAIL: TestA\n\+ make .*\na_test.go:7: no room\nlast lines of node 1:\n0 of 1 suites.*\n$`,
+		run("! tools/suites.sh ci"))
+}
+
 func TestCIEndsASuiteThatHangsAndGoesOn(t *testing.T) {
 	run := repositoryWithSuites(t, `hangs | ci | alone | | |
 	@echo begun; ulimit -c 0; sleep 600

@@ -161,15 +161,27 @@ run_all() { # name…
 }
 
 # repeat_failures prints the end of each failed suite's log again, without the packages that passed. CI systems may keep only the last lines.
-# The tests of a suite run in parallel, so that end may not have the test that failed: its name and its error follow.
 repeat_failures() {
   local name
   for name in "${suites[@]}"; do
     grep -qs ^failed "$results/$name" || continue
     printf '\n=== %s has failed\n' "$name"
     sed -E '/^( *[0-9]+ s  )?ok  /d' "$results/$name.log" | tail -n 80
-    grep -m 2 -A 6 'Error Trace:' "$results/$name.log" | cut -c1-300 || true
-    grep -m 10 -E '^ *--- FAIL|^panic: ' "$results/$name.log" | cut -c1-300 || true
+  done
+}
+
+# name_failures prints the failed tests and their errors. The tests of a suite run in parallel, so the end of its log may not have them.
+# A test that fails without an assertion has its message just before the lines of its nodes.
+name_failures() {
+  local name log
+  for name in "${suites[@]}"; do
+    grep -qs ^failed "$results/$name" || continue
+    log=$results/$name.log
+    {
+      grep -m 5 -E '^ *--- FAIL|^panic: ' "$log" || true
+      grep -m 1 -A 6 'Error Trace:' "$log" || true
+      grep -m 1 -B 4 'last lines of node' "$log" || true
+    } | cut -c1-300
   done
 }
 
@@ -184,6 +196,7 @@ report() {
       tolerated=$((tolerated + 1))
     fi
   done
+  [ "$check" != ci ] || name_failures
   echo "$count of ${#suites[@]} suites passed; this run took $((SECONDS / 60)) min"
   [ $((count + tolerated)) = ${#suites[@]} ]
 }
