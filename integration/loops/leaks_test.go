@@ -29,16 +29,22 @@ import (
 	"cordwood/transport/client"
 )
 
-const (
-	leakSettings = "groups: { initial_rebalance_delay: 0s }\n"
-	leakWorkers  = 16
-)
+const leakSettings = "groups: { initial_rebalance_delay: 0s }\n"
+
+// leakPace is how hard an application leaks.
+type leakPace struct {
+	workers int           // each has one request in progress
+	round   time.Duration // how long they go on before the test looks at the cluster, unless they get errors
+}
+
+var usualPace = leakPace{workers: 16, round: time.Second}
 
 // leakStage is a cluster with one application that leaks.
 type leakStage struct {
 	t        *testing.T
 	c        *e2e.Cluster
 	culprits []*kgo.Client // several, because a connection has one request of a group or an id in progress
+	pace     leakPace
 	topic    kmsg.MetadataResponseTopic
 	created  atomic.Int64 // the number in the latest name
 	// idPadding lengthens each transactional id by so many digits, so that fewer of them reach the limit.
@@ -55,16 +61,21 @@ func newLeakStage(t *testing.T, c *e2e.Cluster, configs ...string) *leakStage {
 	c.CreateTopic("orders", 3, configs...)
 	s := &leakStage{t: t, c: c, topic: c.Metadata(leakedTopic)}
 	t.Cleanup(s.closeConnections)
-	for range leakWorkers {
-		k := c.Client(kgo.ClientID("job-4711"))
-		require.NoError(t, k.Ping(t.Context()))
-		s.culprits = append(s.culprits, k)
-	}
+	s.setPace(usualPace)
 	s.restartBystander() // creates the internal topics
 	return s
 }
 
-func (s *leakStage) culprit(n int64) *kgo.Client { return s.culprits[n%leakWorkers] }
+func (s *leakStage) setPace(pace leakPace) {
+	s.pace = pace
+	for len(s.culprits) < pace.workers {
+		k := s.c.Client(kgo.ClientID("job-4711"))
+		require.NoError(s.t, k.Ping(s.t.Context()))
+		s.culprits = append(s.culprits, k)
+	}
+}
+
+func (s *leakStage) culprit(n int64) *kgo.Client { return s.culprits[n%int64(s.pace.workers)] }
 
 // smallBudget starts a cluster whose limit a leak reaches within seconds.
 func smallBudget(t *testing.T, nodes int, configs ...string) *leakStage {
@@ -111,13 +122,13 @@ func (s *leakStage) run(l leak) {
 	}
 }
 
-// round takes steps from several goroutines, for up to a second.
+// round takes steps from several goroutines, at the stage's pace.
 func (s *leakStage) round(ctx context.Context, l leak) (admitted int, lastErr error) {
 	const leastSteps = 3
 	var mu sync.Mutex
 	var running sync.WaitGroup
-	end := time.Now().Add(time.Second)
-	for range leakWorkers {
+	end := time.Now().Add(s.pace.round)
+	for range s.pace.workers {
 		running.Go(func() {
 			for steps, err := 0, error(nil); steps < leastSteps || err == nil && time.Now().Before(end); steps++ {
 				err = l.step(s, ctx, s.created.Add(1))

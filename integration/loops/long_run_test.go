@@ -41,11 +41,15 @@ const (
 	budgetForTopics = 48 << 20
 	// longRunExpiry is how long records and idle transactional ids are kept. A leak must reach its limit sooner.
 	longRunExpiry = 4 * time.Minute
-	// producerExpiry is longer, because the leak of producers needs 400,000 appends. Two slow cores take over four minutes for those.
+	// producerExpiry is longer, because the leak of producers needs 400,000 appends.
 	producerExpiry = 6 * time.Minute
 	// leakLimit bounds the time from the start of a leak until its state is gone.
 	leakLimit = 15 * time.Minute
 )
+
+// expiringPace is for the leaks that must reach their limit before their state expires. When torture's load fills the cores, a request
+// takes a second, so the usual pace would leak only as fast as the state expires.
+var expiringPace = leakPace{workers: 96, round: 15 * time.Second}
 
 // longRun keeps one cluster under torture's clients and faults, and acts between the faults. Its quarters are:
 //
@@ -251,6 +255,8 @@ func (r *longRun) upgrade() {
 	step := 0
 	next := func(what string) {
 		step++
+		// Also if the step is overdue. The history lacks these restarts, and accepts forgotten share locks only near a fault.
+		r.faults()
 		r.faultsUntil(r.began.Add(r.quarter * time.Duration(step) / steps))
 		r.settle(what)
 	}
@@ -289,6 +295,11 @@ func (r *longRun) leak(l leak) {
 		r.stage.setBudget(budgetForTopics)
 		defer func() { r.c.CLI("cluster", "config", "--unset", "limits.state_bytes").RequireExit(0) }()
 	}
+	remedyIsToWait := l.holder.Kind == fsmledger.Producers || l.holder.Kind == fsmledger.TransactionalIDs
+	if remedyIsToWait {
+		r.stage.setPace(expiringPace)
+		defer r.stage.setPace(usualPace)
+	}
 	began, failed := time.Now(), len(r.bystander.Errors())
 	r.stage.run(l)
 	r.stage.requireNamed(l)
@@ -298,7 +309,6 @@ func (r *longRun) leak(l leak) {
 	r.stage.restartBystander()
 	require.Empty(r.t, r.bystander.Errors()[failed:], "the bystander's errors")
 
-	remedyIsToWait := l.holder.Kind == fsmledger.Producers || l.holder.Kind == fsmledger.TransactionalIDs
 	if !remedyIsToWait {
 		l.remedy(r.stage)
 	}
