@@ -255,7 +255,8 @@ func (r *longRun) upgrade() {
 	step := 0
 	next := func(what string) {
 		step++
-		// Also if the step is overdue. The history lacks these restarts, and accepts forgotten share locks only near a fault.
+		// An overdue step gets a period of faults too. The history does not record the restarts below, and the checker accepts a
+		// forgotten share lock only near a recorded fault.
 		r.faults()
 		r.faultsUntil(r.began.Add(r.quarter * time.Duration(step) / steps))
 		r.settle(what)
