@@ -21,7 +21,7 @@ import (
 // Compacted returns this log's compaction state.
 func (l *Log) Compacted() record.Compacted {
 	s := l.state.Load()
-	return record.Compacted{Cleaned: max(s.cleaned, s.start), Whole: s.completeAt, Gone: s.tombstonesRemovedBelow}
+	return record.Compacted{Cleaned: max(s.cleaned, s.start), Whole: s.completeAt, Gone: s.tombstonesRemovedBelow, Applied: s.applied}
 }
 
 // clampCompactionState runs after a durable truncation to end, because records fetched from there on were not compacted here. An
@@ -30,10 +30,12 @@ func (l *Log) clampCompactionState(end int64) error {
 	old := *l.state.Load()
 	s := old
 	s.cleaned = min(s.cleaned, end)
+	s.applied = min(s.applied, end)
 	if end <= s.start {
 		s.cleaned, s.completeAt, s.tombstonesRemovedBelow = 0, 0, 0
 		s.firstWithoutHorizon, s.firstWithHorizon, s.horizon = 0, 0, 0
 		s.keptAsLast, s.cleanedAt = 0, 0
+		s.applied = 0
 		s.emptying = 0
 	}
 	if s == old {

@@ -109,6 +109,7 @@ type logState struct {
 	cleaned                int64 // this replica has compacted up to here
 	completeAt             int64 // a shorter log may lack keys: records below this offset superseded removed ones
 	tombstonesRemovedBelow int64 // also covers transaction markers
+	applied                int64 // see record.Compacted
 	firstWithoutHorizon    int64 // end of the first batch with tombstones or a marker but no delete horizon; 0 if none
 	firstWithHorizon       int64 // end of the first batch with a delete horizon; 0 if none
 	horizon                int64 // when the latest delete horizon passes, Unix milliseconds
@@ -128,7 +129,9 @@ func decodeState(b []byte) (logState, error) {
 	if err != nil {
 		return s, err
 	}
-	optional := []string{"cleaned", "whole", "gone", "undated", "dated", "horizon", "kept", "cleaned_at", "emptying", "producers_expired"}
+	optional := []string{
+		"cleaned", "whole", "gone", "applied", "undated", "dated", "horizon", "kept", "cleaned_at", "emptying", "producers_expired",
+	}
 	for _, name := range optional {
 		if _, ok := kv[name]; !ok {
 			kv[name] = "0"
@@ -150,6 +153,7 @@ func decodeState(b []byte) (logState, error) {
 		{"cleaned", 64, func(v int64) { s.cleaned = v }, 0},
 		{"whole", 64, func(v int64) { s.completeAt = v }, 0},
 		{"gone", 64, func(v int64) { s.tombstonesRemovedBelow = v }, 0},
+		{"applied", 64, func(v int64) { s.applied = v }, 0},
 		{"undated", 64, func(v int64) { s.firstWithoutHorizon = v }, 0},
 		{"dated", 64, func(v int64) { s.firstWithHorizon = v }, 0},
 		{"horizon", 64, func(v int64) { s.horizon = v }, 0},
@@ -175,6 +179,9 @@ func encodeState(s logState) []byte {
 	if s.cleaned+s.completeAt+s.tombstonesRemovedBelow+s.emptying > 0 {
 		b = fmt.Appendf(b, "cleaned: %d\nwhole: %d\ngone: %d\nundated: %d\ndated: %d\nhorizon: %d\nemptying: %d\n",
 			s.cleaned, s.completeAt, s.tombstonesRemovedBelow, s.firstWithoutHorizon, s.firstWithHorizon, s.horizon, s.emptying)
+	}
+	if s.applied > 0 {
+		b = fmt.Appendf(b, "applied: %d\n", s.applied)
 	}
 	if s.keptAsLast > 0 {
 		b = fmt.Appendf(b, "kept: %d\n", s.keptAsLast)

@@ -139,6 +139,8 @@ func (c *change) mixCompaction(d DamagedRange, p *patch, donor record.Compacted)
 	c.mu.Unlock()
 
 	s := *c.state.Load()
+	// Further damage would keep a pass from raising cleaned again, and its repair needs to know which tombstones both logs have applied.
+	s.applied = min(max(s.applied, s.cleaned), max(donor.Cleaned, donor.Gone, p.from))
 	s.cleaned = min(s.cleaned, max(donor.Cleaned, p.from))
 	if p.from < s.cleaned {
 		// The batches may bring back tombstones or markers that this log has removed. A pass finds out, once it may remove them.

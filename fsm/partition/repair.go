@@ -70,7 +70,7 @@ func (r *RepairResponse) FitsRange(from, end int64, f Facts) bool {
 		return true
 	}
 	hasNewerValues := donor.Whole <= own.Whole || donor.Whole <= f.EndOffset() && EpochBefore(donor.Whole, f) == r.WholeEpoch
-	losesTombstone := from < donor.Gone && max(own.Cleaned, own.Gone) < min(end, donor.Gone)
+	losesTombstone := from < donor.Gone && max(own.Cleaned, own.Gone, own.Applied) < min(end, donor.Gone)
 	revivesValue := max(donor.Cleaned, donor.Gone) < own.Gone
 	keysStayDeleted := !losesTombstone && !revivesValue
 	return hasNewerValues && keysStayDeleted

@@ -31,6 +31,12 @@ var Repairs = []Mutant{
 	{"mixLosesTombstone", "a repair takes an empty batch in place of a tombstone that the log has not applied", []Edit{
 		{partition, `keysStayDeleted := !losesTombstone && !revivesValue`, `keysStayDeleted := !revivesValue || losesTombstone && r == nil`},
 	}},
+	{"mixForgetsApplied", "a repair from an uncompacted copy makes the log forget which tombstones it has applied", []Edit{
+		{partition, `max(own.Cleaned, own.Gone, own.Applied)`, `max(own.Cleaned, own.Gone)`},
+	}},
+	{"mixStaysApplied", "a log counts tombstones as applied after a repair has brought back their values", []Edit{
+		{logstore, `s.applied = min(max(s.applied, s.cleaned), max(donor.Cleaned, donor.Gone, p.from))`, `s.applied = max(s.applied, s.cleaned)`},
+	}},
 	{"mixStaysCleaned", "a log counts as cleaned after a repair has brought back older values", []Edit{
 		{logstore, `s.cleaned = min(s.cleaned, max(donor.Cleaned, p.from))`, ``},
 	}},

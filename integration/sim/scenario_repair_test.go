@@ -176,9 +176,10 @@ func TestS33j_RepairWaitsForTheValuesThatReplaceTheDamagedOne(t *testing.T) {
 	})
 }
 
-// copyBehindB leaves C with an uncompacted copy of A's log. Between two values of other keys, keyA is written and deleted twice. All
-// replicas have removed the tombstone at offset 2, and only B has removed the one at offset 4. It returns the value of every key.
-func copyBehindB(t *testing.T, w *World) (values [keyCount]int) {
+// copyWhileOneIsAhead leaves C with an uncompacted copy of A's log. Between two values of other keys, keyA is written and deleted twice.
+// All replicas have removed the tombstone at offset 2. Of A and B, only the one that is ahead has removed the tombstone at offset 4. It
+// returns the value of every key.
+func copyWhileOneIsAhead(w *World, ahead int32) (values [keyCount]int) {
 	const firstKey = 2
 	values[firstKey] = w.produceValue(A, firstKey)
 	w.produceValue(A, keyA)
@@ -193,12 +194,18 @@ func copyBehindB(t *testing.T, w *World) (values [keyCount]int) {
 	w.roll()
 	w.compactNodes(A, B, C)
 	w.runWithoutFaults()
-	w.compactNodes(B)
+	w.compactNodes(ahead)
 	w.advanceTime(deleteRetention)
 	w.runWithoutFaults()
-	w.compactNodes(B)
+	w.compactNodes(ahead)
 	w.wipe(C)
 	w.runWithoutFaults()
+	return values
+}
+
+// copyBehindB leaves B as the only replica that has removed the tombstone at offset 4.
+func copyBehindB(t *testing.T, w *World) (values [keyCount]int) {
+	values = copyWhileOneIsAhead(w, B)
 	require.EqualValues(t, 3, w.log(A).Compacted().Gone)
 	require.EqualValues(t, 5, w.log(B).Compacted().Gone)
 	require.Equal(t, record.Compacted{Whole: 6, Gone: 3}, w.log(C).Compacted())
@@ -255,6 +262,57 @@ func TestS33l_RepairAboveRemovedTombstonesLeavesADonor(t *testing.T) {
 		require.True(t, damageAndRepair(t, w, A, 5))
 		require.True(t, damageAndRepair(t, w, C, 4))
 		requireValuesOnAllReplicas(t, w, values)
+	})
+}
+
+// TestS33m_RepairFromAnUncompactedCopyBlocksNoLaterOne: the first repair makes B compact again from offset 0, which its second damaged
+// range prevents. B must still know that it has applied the tombstone of that range.
+func TestS33m_RepairFromAnUncompactedCopyBlocksNoLaterOne(t *testing.T) {
+	runCompacted(t, func(t *testing.T, w *World) {
+		values := copyWhileOneIsAhead(w, A)
+		require.Equal(t, record.Compacted{Cleaned: 6, Whole: 6, Gone: 3}, w.log(B).Compacted())
+		require.Equal(t, record.Compacted{Whole: 6, Gone: 5}, w.log(C).Compacted())
+		w.kill(A)
+		require.True(t, damageAndRepair(t, w, B, 0))
+		require.Equal(t, record.Compacted{Whole: 6, Gone: 3, Applied: 5}, w.log(B).Compacted())
+		w.kill(B)
+		w.startNodes(B)
+		require.True(t, damageAndRepair(t, w, B, 4))
+		w.startNodes(A)
+		w.runWithoutFaults()
+		requireValuesOnAllReplicas(t, w, values)
+	})
+}
+
+// TestS33n_ValueFromARestoredDiskKeepsItsTombstone: B had applied the tombstone, but the first repair brings the value back.
+func TestS33n_ValueFromARestoredDiskKeepsItsTombstone(t *testing.T) {
+	runCompacted(t, func(t *testing.T, w *World) {
+		w.produceValue(A, keyA)
+		w.produceTombstone(A, keyA)
+		w.produceValue(A, keyB)
+		w.replicateTo(B, C)
+		w.roll()
+		w.node(C).replica().Flush()
+		w.node(C).copyDisk()
+		w.compactNodes(A, B, C)
+		w.runWithoutFaults()
+		w.compactNodes(A)
+		w.advanceTime(deleteRetention)
+		w.runWithoutFaults()
+		w.compactNodes(A)
+		require.EqualValues(t, 2, w.log(A).Compacted().Gone)
+		w.kill(A)
+		w.node(C).restoreDisk()
+		w.startNodes(C)
+		require.True(t, damageAndRepair(t, w, B, 0))
+		w.kill(C)
+		w.startNodes(A)
+		require.False(t, damageAndRepair(t, w, B, 1), "A has only an empty batch in place of the tombstone")
+		w.startNodes(C)
+		w.attemptRepairs(B)
+		require.Empty(t, w.log(B).DamagedRanges())
+		w.runWithoutFaults()
+		require.Zero(t, w.value(B, keyA))
 	})
 }
 

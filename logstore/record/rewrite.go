@@ -88,6 +88,9 @@ type Compacted struct {
 	Cleaned int64 // this replica has compacted up to here; at least the log start
 	Whole   int64 // complete-at offset: a shorter log may lack keys, because records below it superseded removed ones
 	Gone    int64 // tombstones or transaction markers were removed below this offset
+
+	// Applied is set by a repair, which may lower Cleaned: the log has no value whose tombstone lies below it. Other nodes do not get it.
+	Applied int64
 }
 
 // NewFiller builds an empty batch that covers the compacted offsets [first, last] of one leader epoch, at most 2^31 - 1 of them.
