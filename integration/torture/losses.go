@@ -108,7 +108,9 @@ func (r *Remains) parseLog(log io.Reader, h *history.Header) error {
 		}
 		id := election{l.Topic, l.Partition, l.LossEpoch}
 		if l.Message == logmsg.ElectedUnsafely {
-			r.leaderReports[id] = l
+			if _, repeated := r.leaderReports[id]; !repeated { // a repetition is late, and may no longer know the first offset
+				r.leaderReports[id] = l
+			}
 			continue
 		}
 		r.controllerReports[id] = true

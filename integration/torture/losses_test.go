@@ -51,7 +51,7 @@ func TestUnsafeElectionCountsOnceWhoeverLogsIt(t *testing.T) {
 		return fmt.Sprintf(`{"time":"2027-01-02T03:04:0%dZ","msg":%q,"kind":"DataLossPossible","topic":"t","lossEpoch":%d,"mayBeGoneFrom":%d}`,
 			second, message, lossEpoch, from) + "\n"
 	}
-	leader := line(logmsg.ElectedUnsafely, 2, 4, 10) + line(logmsg.ElectedUnsafely, 5, 6, 20) + line(logmsg.ElectedUnsafely, 7, 6, 20)
+	leader := line(logmsg.ElectedUnsafely, 2, 4, 10) + line(logmsg.ElectedUnsafely, 5, 6, 20) + line(logmsg.ElectedUnsafely, 7, 6, 0)
 	controller := line("metadata changed", 1, 4, 10)
 	for _, logs := range [][]string{{leader, controller}, {controller, leader}} {
 		var r Remains
@@ -59,7 +59,7 @@ func TestUnsafeElectionCountsOnceWhoeverLogsIt(t *testing.T) {
 			require.NoError(t, r.parseLog(strings.NewReader(log), h))
 		}
 		r.addMissedElections(h)
-		require.Equal(t, []history.Loss{{From: 10, To: noEnd, At: time.Second}, {From: 20, To: noEnd, At: 7 * time.Second}}, r.Losses)
+		require.Equal(t, []history.Loss{{From: 10, To: noEnd, At: time.Second}, {From: 20, To: noEnd, At: 5 * time.Second}}, r.Losses)
 	}
 }
 
