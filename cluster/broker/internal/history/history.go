@@ -48,6 +48,7 @@ func (h *History) Note(d *metadata.Delta, at time.Time) {
 	h.noteLosses(d, at)
 	if d.Full { // from a snapshot: the changes before it were never seen
 		clear(h.changes)
+		clear(h.lastElections)
 		h.total = 0
 		return
 	}

@@ -23,6 +23,8 @@ func TestLostFromIsThatOfOneElection(t *testing.T) {
 	elect(4, 9)
 	require.EqualValues(t, 9, h.LostFrom(id, 4))
 	require.Zero(t, h.LostFrom(id, 2), "the offset of a later election would be too high")
+	h.Note(&metadata.Delta{Full: true}, time.Time{})
+	require.Zero(t, h.LostFrom(id, 4), "the snapshot may be of a history with another election in that epoch")
 }
 
 func TestPossibleLossIsReportedForAnHour(t *testing.T) {
