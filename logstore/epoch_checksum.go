@@ -52,5 +52,5 @@ func (d *Dir) failIfOffline(err error) error {
 // unless a power loss or a copy of a running node has kept older versions of both files.
 func (f *Found) verifyEpochs(sum string) {
 	f.epochsIntact = !f.epochsLost && sum == checksum(encodeEpochs(f.onDisk))
-	f.epochsVerified = f.epochsIntact && f.dir.pageCacheSurvived()
+	f.epochsVerified = f.epochsIntact && f.listed && f.dir.pageCacheSurvived()
 }

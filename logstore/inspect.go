@@ -38,6 +38,7 @@ type Found struct {
 	gapsBelow   int64           // Kafka's compaction may have left offset gaps below this
 	topicIDLost bool            // partition.metadata is missing or corrupt; the id comes from `hosted`
 	hosted      bool            // Cordwood created the log, so its own files are complete
+	listed      bool            // `hosted` names the log, or is lost; otherwise an operator may have moved the directory in
 	files       []string        // names in the directory; dropped after the inspection
 	unused      bool            // it has only the two files of its creation, and no byte in its segment
 	forked      bool            // the directory has a forkFile
@@ -212,10 +213,11 @@ func (f *Found) listSegments() error {
 // readMetadata reads the state file, the epoch file and the checkpointed offsets.
 func (f *Found) readMetadata() error {
 	f.dir.mu.Lock() // Again runs while other logs are being opened
-	if _, f.hosted = f.dir.hosted[f.ID]; !f.hosted {
-		f.hosted = f.dir.lost[hostedFile]
-	}
+	_, inList := f.dir.hosted[f.ID]
+	f.listed = inList || f.dir.lost[hostedFile]
 	f.dir.mu.Unlock()
+	// `hosted` has no checksum, so it can lose lines unnoticed. A log of Kafka gets epochSumFile only after its state records the takeover.
+	f.hosted = f.listed || slices.Contains(f.files, epochSumFile)
 	if err := f.readState(); err != nil {
 		return err
 	}

@@ -406,3 +406,50 @@ func TestDamagedHostedDoesNotRenameANewPartition(t *testing.T) {
 	require.Len(t, in.Logs, 1)
 	require.Equal(t, id, in.Logs[0].ID)
 }
+
+// A log of Kafka may have gaps and wrong epochs. Taking one of Cordwood's for that would hide such damage for good.
+func TestLogThatHostedHasLostIsNotTakenForKafkas(t *testing.T) {
+	const lastByteOfEpoch = 15
+	for name, lose := range map[string]func(d *testDir){
+		"cut": func(d *testDir) {
+			editFile(t, d.mem, "data/"+hostedFile, func(b []byte) []byte { return b[:len(b)-1] })
+		},
+		"removed with the session": func(d *testDir) {
+			require.NoError(t, d.mem.Remove("data/"+hostedFile))
+			require.NoError(t, d.mem.Remove("data/"+sessionFile))
+		},
+	} {
+		t.Run(name, func(t *testing.T) {
+			d := newTestDir(t)
+			appendN(t, d.create(0, testConfig()), 2, 5)
+			lose(d)
+			l := d.reopen(vfs.CrashKeep, 0, ProcessCrash, testConfig())[0]
+			editFile(t, d.mem, segmentPath(l.path, 0, logSuffix), func(b []byte) []byte {
+				b[lastByteOfEpoch] ^= 16
+				return b
+			})
+			scrub(t, l)
+			require.Equal(t, [][2]int64{{0, 2}}, rangeOffsets(l))
+		})
+	}
+}
+
+// The node's last process had no part in a directory that an operator has moved in, so its epoch file may be older than its batches.
+func TestLogThatIsMovedInKeepsBatchesOfEpochsThatItsFileLacks(t *testing.T) {
+	d := newTestDir(t)
+	l := d.create(0, testConfig())
+	appendN(t, l, 2, 5)
+	require.NoError(t, l.writeEpochs(*l.epochs.Load(), true))
+	old := map[string][]byte{"data/" + hostedFile: []byte(hostedHeader)}
+	for _, name := range []string{l.file(epochFile), l.file(epochSumFile)} {
+		old[name] = content(t, d.mem, name)
+	}
+	appendN(t, l, 3, 5)
+	want := readAll(t, l, 0, 20, 1<<20)
+	for name, b := range old {
+		require.NoError(t, replaceFile(d.mem, name, b, true))
+	}
+	l = d.reopen(vfs.CrashKeep, 0, ProcessCrash, testConfig())[0]
+	require.Equal(t, epochs{{2, 0}, {3, 10}}, *l.epochs.Load())
+	require.Equal(t, want, readAll(t, l, 0, 20, 1<<20))
+}
