@@ -71,11 +71,19 @@ func damageSmallFiles(t *testing.T, rng *rand.Rand, table *Table, nodes int) {
 			began := time.Now()
 			require.NoError(t, c.Start())
 			require.NoError(t, c.WaitReady(ctx, 60*time.Second), "%s %s", name, how)
-			for _, rule := range bothRules {
-				c.AwaitInSync(rule)
-				c.AwaitCertified(rule)
+			awaitTrusted := func() {
+				for _, rule := range bothRules {
+					c.AwaitInSync(rule)
+					c.AwaitCertified(rule)
+				}
 			}
+			awaitTrusted()
 			took := time.Since(began)
+			if name == "marks.json" && nodes > 1 {
+				// If no peer responded in time, the node looks rolled back only at its next start. That must not coincide with the next damage.
+				e2e.RestartAs(t, victim, e2e.Binary(t))
+				awaitTrusted()
+			}
 			lines := c.LogsSince(mark)
 			named := false
 			for _, l := range lines {
