@@ -14,6 +14,7 @@ import (
 
 	"cordwood/integration/harness"
 	"cordwood/integration/internal/e2e"
+	"cordwood/logstore/vfs"
 )
 
 // recoverFrom restarts the only node with an earlier copy of its data directory.
@@ -110,8 +111,9 @@ func TestTierMirrorWaitsForUploadsOnASmallDisk(t *testing.T) {
 	sendLarge(t, source.Endpoint, "orders", batches)
 
 	pending := func() float64 { return e2e.Metric(t, target.Nodes[0], "cordwood_tier_pending_bytes") }
-	// Imports stop at a quarter of the file system, which is smaller than its volume.
-	e2e.AwaitEqual(t, true, func() bool { return pending() > diskBytes/5 })
+	_, fileSystemBytes, err := vfs.OS{}.Usage(target.Nodes[0].DataDir()) // less than its volume
+	require.NoError(t, err)
+	e2e.AwaitEqual(t, true, func() bool { return pending() > float64(fileSystemBytes/4) })
 	e2e.During(t, 10*time.Second, func() { require.Less(t, pending(), float64(diskBytes*2/3)) })
 	target.Send("probe", 0, "clients are not throttled")
 	require.NoError(t, os.Rename(target.store+".away", target.store))

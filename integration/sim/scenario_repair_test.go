@@ -287,9 +287,10 @@ func TestS33m_RepairFromAnUncompactedCopyBlocksNoLaterOne(t *testing.T) {
 // TestS33n_ValueFromARestoredDiskKeepsItsTombstone: B had applied the tombstone, but the first repair brings the value back.
 func TestS33n_ValueFromARestoredDiskKeepsItsTombstone(t *testing.T) {
 	runCompacted(t, func(t *testing.T, w *World) {
+		var values [keyCount]int
 		w.produceValue(A, keyA)
 		w.produceTombstone(A, keyA)
-		w.produceValue(A, keyB)
+		values[keyB] = w.produceValue(A, keyB)
 		w.replicateTo(B, C)
 		w.roll()
 		w.node(C).replica().Flush()
@@ -312,7 +313,7 @@ func TestS33n_ValueFromARestoredDiskKeepsItsTombstone(t *testing.T) {
 		w.attemptRepairs(B)
 		require.Empty(t, w.log(B).DamagedRanges())
 		w.runWithoutFaults()
-		require.Zero(t, w.value(B, keyA))
+		requireValuesOnAllReplicas(t, w, values)
 	})
 }
 
