@@ -407,7 +407,7 @@ func TestDamagedHostedDoesNotRenameANewPartition(t *testing.T) {
 	require.Equal(t, id, in.Logs[0].ID)
 }
 
-// A log of Kafka may have gaps and wrong epochs. Taking one of Cordwood's for that would hide such damage for good.
+// A log of Kafka may have gaps and wrong epochs. Taking one of Cordwood's for that would hide such damage permanently.
 func TestLogThatHostedHasLostIsNotTakenForKafkas(t *testing.T) {
 	const lastByteOfEpoch = 15
 	for name, lose := range map[string]func(d *testDir){
