@@ -24,9 +24,6 @@ import (
 // latencyWindow is how long a sample watches the bystander.
 const latencyWindow = 20 * time.Second
 
-// fewestSamples is how many samples a median needs.
-const fewestSamples = 5
-
 // resource is something that must not grow in the long run. Its median may rise by a fraction, plus a constant for small values: both
 // allow for the leaderships and connections that a node happens to have.
 type resource struct {
@@ -40,8 +37,6 @@ var (
 	descriptorUse = resource{"descriptors", 0.1, 20}
 	fileUse       = resource{"files", 0.1, 20}
 	bystanderP99  = resource{"p99-ms", 0.5, 5}
-	// fixedWork is not judged. Beyond its margin, the machine has become slower; see lateSamples.
-	fixedWork = resource{"fixed-work-ms", 0.25, 0}
 )
 
 // series is a resource of one node, or of the whole cluster if node is 0.
@@ -76,15 +71,12 @@ func (s resourceSample) String() string {
 
 func sampleResources(t *testing.T, nodes []*harness.Node, bystander *workload.Writer) resourceSample {
 	began := time.Now()
-	workTook := watchMachine(t, latencyWindow)
+	t.Log("the fixed computation takes", watchMachine(t, latencyWindow))
 	ended := time.Now()
 	e2e.Await(t, time.Minute, "the bystander's acknowledgements", func() error { return e2e.Check(bystander.Under(ended) == 0, "some wait") })
 	latencies := bystander.Times(began, ended)
 	require.NotEmpty(t, latencies, "the bystander has written nothing")
-	sample := resourceSample{
-		{bystanderP99, 0}: percentile(latencies, 0.99).Seconds() * 1000,
-		{fixedWork, 0}:    workTook.Seconds() * 1000,
-	}
+	sample := resourceSample{{bystanderP99, 0}: percentile(latencies, 0.99).Seconds() * 1000}
 	for _, n := range nodes {
 		sample[series{heapUse, n.ID}] = liveMemory(t, n) / (1 << 20)
 		sample[series{goroutineUse, n.ID}] = e2e.Metric(t, n, "go_goroutines")
@@ -141,25 +133,11 @@ func (f longRunFigures) limit(key series) float64 {
 	return earlier*(1+key.fraction) + key.constant
 }
 
-// lateSamples returns the samples of the last quarter that count for a series. For the latency, those are the ones in which the machine
-// was no slower than in the second quarter. If they are too few, all count, so the run never passes for lack of samples.
-func (f longRunFigures) lateSamples(key series) []resourceSample {
-	if key.resource != bystanderP99 {
-		return f.late
-	}
-	work := series{fixedWork, 0}
-	atEarlierSpeed := slices.DeleteFunc(slices.Clone(f.late), func(sample resourceSample) bool { return sample[work] > f.limit(work) })
-	if len(atEarlierSpeed) < fewestSamples {
-		return f.late
-	}
-	return atEarlierSpeed
-}
-
 // growth names the series that are not known to be within their margin.
 func (f longRunFigures) growth() (grown []string) {
 	for _, key := range f.early[0].series() {
-		isWithin := medianOf(f.lateSamples(key), key) <= f.limit(key)
-		if !isWithin && key.resource != fixedWork {
+		isWithin := medianOf(f.late, key) <= f.limit(key)
+		if !isWithin {
 			grown = append(grown, key.String())
 		}
 	}
@@ -167,11 +145,10 @@ func (f longRunFigures) growth() (grown []string) {
 }
 
 func (f longRunFigures) print(t *testing.T) {
-	table := resultTable(t, "median", "second quarter", "last quarter", "its samples", "limit")
+	table := resultTable(t, "median", "second quarter", "last quarter", "limit")
 	for _, key := range f.early[0].series() {
 		number := func(value float64) string { return fmt.Sprintf("%.1f", value) }
-		late := f.lateSamples(key)
-		table.Add(key, number(medianOf(f.early, key)), number(medianOf(late, key)), len(late), number(f.limit(key)))
+		table.Add(key, number(medianOf(f.early, key)), number(medianOf(f.late, key)), number(f.limit(key)))
 	}
 }
 
@@ -180,17 +157,17 @@ func (f longRunFigures) benchmark() string {
 	var text strings.Builder
 	fmt.Fprintf(&text, "BenchmarkLongRun/part=all 1 %.0f minutes %d records %d faults %.2f leak-wait-s\n",
 		f.length.Minutes(), f.records, f.faults, f.longestWaitInLeak.Seconds())
-	line := func(part string, samplesOf func(series) []resourceSample) {
+	line := func(part string, samples []resourceSample) {
 		fmt.Fprintf(&text, "BenchmarkLongRun/part=%s 1", part)
-		for _, key := range f.early[0].series() {
+		for _, key := range samples[0].series() {
 			if key.node <= 1 {
-				fmt.Fprintf(&text, " %.1f %s", medianOf(samplesOf(key), key), key.unit)
+				fmt.Fprintf(&text, " %.1f %s", medianOf(samples, key), key.unit)
 			}
 		}
 		text.WriteString("\n")
 	}
-	line("early", func(series) []resourceSample { return f.early })
-	line("late", f.lateSamples)
+	line("early", f.early)
+	line("late", f.late)
 	return text.String()
 }
 
@@ -217,20 +194,4 @@ func TestGrowthIsJudgedByMediansAndMargins(t *testing.T) {
 	}
 	require.Empty(t, wiped(500, 1119), "up to the veteran's size")
 	require.Equal(t, []string{"files of node 2"}, wiped(500, 1121))
-}
-
-func TestLatencyIsJudgedAtTheMachinesEarlierSpeed(t *testing.T) {
-	e2e.Parallel(t)
-	samples := func(count int, work, p99 float64) []resourceSample {
-		return slices.Repeat([]resourceSample{{{fixedWork, 0}: work, {bystanderP99, 0}: p99}}, count)
-	}
-	growth := func(late ...[]resourceSample) []string {
-		return longRunFigures{early: samples(12, 4, 60), late: slices.Concat(late...)}.growth()
-	}
-	slower := []string{"p99-ms"}
-	require.Empty(t, growth(samples(5, 5, 95), samples(7, 5.1, 200)), "only the machine became slower")
-	require.Equal(t, slower, growth(samples(5, 5, 95), samples(7, 5, 200)), "only the cluster became slower")
-	require.Equal(t, slower, growth(samples(5, 5, 96), samples(7, 8, 200)), "both became slower")
-	require.Equal(t, slower, growth(samples(4, 4, 60), samples(8, 8, 200)), "too few samples at the earlier speed")
-	require.Empty(t, growth(samples(12, 8, 95)), "within the margin although the machine is slower")
 }

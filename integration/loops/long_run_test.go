@@ -325,8 +325,8 @@ func (r *longRun) leak(l leak) {
 
 // sampleQuarter samples the use of resources at even intervals, each time after the cluster has recovered.
 func (r *longRun) sampleQuarter() (samples []resourceSample) {
-	const most = 12
-	count := min(most, max(fewestSamples, int(r.quarter/time.Minute)))
+	const most, least = 12, 5
+	count := min(most, max(least, int(r.quarter/time.Minute)))
 	began := time.Now()
 	for i := range count {
 		r.faults()
